@@ -259,18 +259,26 @@ Value
   "kv import": {
     line: "kv import -prefix=/under/ -",
     prepare: input('[{"key":"a/","flags":18446744073709551615,"value":"aGk="},{"key":"b","value":""}]'),
-    answer: { "PUT /v1/kv/under/a/": "true", "PUT /v1/kv/under/b": "true" },
+    answer: { "PUT /v1/txn": { status: 403 }, "PUT /v1/kv/under/a/": "true", "PUT /v1/kv/under/b": "true" },
     out: "Imported: under/a/\nImported: under/b\n",
-    asked: ["PUT /v1/kv/under/a/?flags=18446744073709551615 hi", "PUT /v1/kv/under/b?flags=0"],
+    asked: [
+      'PUT /v1/txn [{"KV":{"Verb":"set","Key":"under/a/","Flags":18446744073709551615,"Value":"aGk="}},{"KV":{"Verb":"set","Key":"under/b","Flags":0,"Value":""}}]',
+      "PUT /v1/kv/under/a/?flags=18446744073709551615 hi",
+      "PUT /v1/kv/under/b?flags=0",
+    ],
   },
   "kv import of the API's key listing": {
     line: "kv import -",
     prepare: input(
       '[{"LockIndex":0,"Key":"a","Flags":18446744073709551615,"Value":"aGk=","CreateIndex":5,"ModifyIndex":5},{"Key":"b/","Value":null}]',
     ),
-    answer: { "PUT /v1/kv/a": "true", "PUT /v1/kv/b/": "true" },
+    answer: { "PUT /v1/txn": { status: 403 }, "PUT /v1/kv/a": "true", "PUT /v1/kv/b/": "true" },
     out: "Imported: a\nImported: b/\n",
-    asked: ["PUT /v1/kv/a?flags=18446744073709551615 hi", "PUT /v1/kv/b/?flags=0"],
+    asked: [
+      'PUT /v1/txn [{"KV":{"Verb":"set","Key":"a","Flags":18446744073709551615,"Value":"aGk="}},{"KV":{"Verb":"set","Key":"b/","Flags":0,"Value":""}}]',
+      "PUT /v1/kv/a?flags=18446744073709551615 hi",
+      "PUT /v1/kv/b/?flags=0",
+    ],
   },
   "kv import of entries without a value": {
     line: 'kv import [{"Key":"a"}]',

@@ -8,6 +8,7 @@ import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts";
 import { during, Transfer } from "../transfer.ts";
+import { bytesOf, KeyWriter, type NewKey } from "../write-keys.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "read from ExpiresAt" }>;
 
@@ -22,12 +23,7 @@ interface Exported {
   ExpiresAt: string;
 }
 
-interface Entry {
-  key: string;
-  flags: number | bigint;
-  value: Uint8Array;
-  /** In epoch milliseconds. Infinity for a permanent key. */
-  expiresAt: number;
+interface Entry extends NewKey {
   /** The names of its fields that have a value, but no effect. */
   ignored: string[];
 }
@@ -37,8 +33,6 @@ const EXPECTED = /^(?:[kK]ey|[fF]lags|[vV]alue|ExpiresAt|(?:Create|Modify|Lock)I
 
 /** `Date.parse` alone would guess at other text. */
 const RFC_3339 = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/;
-/** No TTL is shorter. */
-const TTL_MS_MIN = 1000;
 
 export const kvImport: Command = {
   name: "kv import",
@@ -58,27 +52,18 @@ and other unknown fields cause a warning.
     if (operand === undefined || operand === "") throw new CliError("Error! Missing DATA argument");
     const prefix = checkedPrefix(call.flags.string("prefix"));
     const entries = parseExport(await readTextOperand(call, operand), await missingAtHint(call, operand));
-    const { kv, transport } = await call.client();
+    const client = await call.client();
     // Permanent keys go first, since Consul takes no others.
-    const ordered = entries.toSorted((a, b) => Number(a.expiresAt < Infinity) - Number(b.expiresAt < Infinity));
-    // Keys count too, so that empty values show progress.
-    const totalBytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    let expired = 0;
-    await during(new Transfer(call.io, transport, "Importing", totalBytes), async (transfer) => {
-      for (const { key, flags, value, expiresAt } of ordered) {
-        const under = underPrefix(prefix, key);
-        const leftMs = expiresAt - call.io.wall();
-        if (leftMs < TTL_MS_MIN) {
-          expired++;
-          continue;
-        }
-        const options = { flags, ...(leftMs < Infinity && { ttlMs: leftMs }) };
-        await transfer
-          .send(key.length + value.length, (signal) => kv.put(under, value, { ...options, signal }))
-          .catch(explainNoTtls);
-        call.printRow(`Imported: ${under}`);
-      }
+    const ordered = entries
+      .map((entry) => ({ ...entry, key: underPrefix(prefix, entry.key) }))
+      .sort((a, b) => Number(a.expiresAt < Infinity) - Number(b.expiresAt < Infinity));
+    const writer = new KeyWriter(call, client, ordered);
+    const transfer = new Transfer(call.io, client.transport, "Importing", bytesOf(ordered));
+    await during(transfer, () => writer.run(transfer)).catch((error: ClientError) => {
+      if (writer.outcome !== null) call.warn(writer.outcome);
+      explainNoTtls(error);
     });
+    const { expired } = writer;
     if (expired > 0) call.warn(`Left out ${expired} expired ${expired === 1 ? "key" : "keys"}.`);
     warnOfIgnored(call, entries);
     return 0;

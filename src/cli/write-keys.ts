@@ -1,0 +1,137 @@
+// Writes many keys in order. A transaction saves a request and a sync for each key. Whatever it fails to write is sent
+// again in plain puts, which work where transactions do not, and stop at the very key that is refused.
+import type { Client } from "../client/command-client.ts";
+import { MAY_HAVE_HAPPENED } from "../client/exchange.ts";
+import { ttlText } from "../client/kv/verbs.ts";
+import { ClientError } from "../client/transport.ts";
+import type { TxnOperation } from "../client/types.ts";
+import { CliError } from "./cli-error.ts";
+import type { Invocation } from "./command.ts";
+import type { Transfer } from "./transfer.ts";
+
+/** A key to write. */
+export interface NewKey {
+  key: string;
+  flags: number | bigint;
+  value: Uint8Array;
+  /** In epoch milliseconds. Infinity for a permanent key. */
+  expiresAt: number;
+}
+
+/** Within the default limits of a transaction in every Consul, also as base64. */
+const BATCH_KEYS = 64;
+const BATCH_BYTES = 256 * 1024;
+/** No TTL is shorter. */
+const TTL_MS_MIN = 1000;
+/** A key that a URL would change or that agents may refuse. A transaction would take it literally. */
+const ODD_KEY = /^$|^[/ ]| $|\/\/|(?:^|\/)\.\.?(?:\/|$)|[\p{Cc}\p{Cs}]/u;
+
+/** Keys count too, so that empty values show progress. */
+export const bytesOf = (keys: readonly NewKey[]): number =>
+  keys.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+
+/** One run over a list of keys. */
+export class KeyWriter {
+  /** How many keys were left out because their time had passed. */
+  expired = 0;
+  readonly #call: Invocation;
+  readonly #client: Client;
+  readonly #keys: readonly NewKey[];
+  /** The last entry for each key. */
+  readonly #last: ReadonlyMap<string, NewKey>;
+  /** The entries of requests whose outcome is unknown, until they are written again. */
+  readonly #inDoubt = new Set<NewKey>();
+  #written = 0;
+  #batchKeys = BATCH_KEYS;
+
+  constructor(call: Invocation, client: Client, keys: readonly NewKey[]) {
+    this.#call = call;
+    this.#client = client;
+    this.#keys = keys;
+    this.#last = new Map(keys.map((entry) => [entry.key, entry]));
+  }
+
+  /** Prints each key once it is written. @throws at the first key that fails */
+  async run(transfer: Transfer): Promise<void> {
+    for (let at = 0; at < this.#keys.length;) {
+      const batch = this.#batchAt(at);
+      const nowMs = this.#call.io.wall();
+      const live = batch.filter(({ expiresAt }) => expiresAt - nowMs >= TTL_MS_MIN);
+      if (live.length === 1) await this.#put(transfer, live[0]!, nowMs);
+      else if (live.length > 1 && !(await this.#transact(transfer, live, nowMs))) continue;
+      for (const entry of live) {
+        this.#inDoubt.delete(entry);
+        this.#call.printRow(`Imported: ${entry.key}`);
+      }
+      this.#written += live.length;
+      this.expired += batch.length - live.length;
+      at += batch.length;
+    }
+  }
+
+  /** What a failed run has left in the store, or null if that is nothing. */
+  get outcome(): string | null {
+    if (this.#written + this.#inDoubt.size === 0) return null;
+    const stopped = `Stopped after importing ${this.#written} of ${this.#keys.length} keys.`;
+    const names = Array.from(this.#inDoubt, ({ key }) => JSON.stringify(key));
+    if (names.length === 0) return `${stopped} The others were not written.`;
+    const which = names.length === 1 ? names[0] : `${names.length} more, from ${names[0]} to ${names.at(-1)},`;
+    return `${stopped} ${which} may have been written too. It is safe to import the same data again.`;
+  }
+
+  /** The entries from this position on that go in one request. */
+  #batchAt(at: number): NewKey[] {
+    const next = this.#keys.slice(at, at + this.#batchKeys);
+    let bytes = 0;
+    // A transaction whose reply was lost may still land later, so it has no value that the list replaces.
+    const end = next.findIndex(
+      (entry) =>
+        (bytes += bytesOf([entry])) > BATCH_BYTES || ODD_KEY.test(entry.key) || this.#last.get(entry.key) !== entry,
+    );
+    return end < 0 ? next : next.slice(0, Math.max(1, end));
+  }
+
+  async #put(transfer: Transfer, entry: NewKey, nowMs: number): Promise<void> {
+    const { key, flags, value, expiresAt } = entry;
+    const options = { flags, ...(expiresAt < Infinity && { ttlMs: expiresAt - nowMs }) };
+    try {
+      await transfer.send(bytesOf([entry]), (signal) => this.#client.kv.put(key, value, { ...options, signal }));
+    } catch (error) {
+      if (mayHaveHappened(error)) this.#inDoubt.add(entry);
+      throw error;
+    }
+  }
+
+  /** Returns false unless all are known to be written. Later batches are then smaller. */
+  async #transact(transfer: Transfer, batch: readonly NewKey[], nowMs: number): Promise<boolean> {
+    const send = async (signal: AbortSignal): Promise<void> => {
+      const operations = batch.map((entry) => operationOf(entry, nowMs));
+      const { ok, results } = await this.#client.txn(operations, { signal });
+      if (!ok) throw new ClientError(409, "");
+      if (results.length !== batch.length) throw new Error("the reply does not confirm every key");
+    };
+    try {
+      await transfer.send(bytesOf(batch), send);
+      return true;
+    } catch (error) {
+      if (mayHaveHappened(error)) for (const entry of batch) this.#inDoubt.add(entry);
+      // The transfer has stalled, and its user has waited long enough.
+      if (error instanceof CliError) throw error;
+      this.#batchKeys = error instanceof ClientError && error.status === 413 ? batch.length >> 1 : 1;
+      return false;
+    }
+  }
+}
+
+function operationOf({ key, flags, value, expiresAt }: NewKey, nowMs: number): TxnOperation {
+  // An export has the flags of an expiring key as text.
+  const fields = { Key: key, Flags: BigInt(flags), Value: value };
+  if (expiresAt === Infinity) return { KV: { Verb: "set", ...fields } };
+  return { KV: { Verb: "set-expiring", ...fields, TTL: ttlText(expiresAt - nowMs) } };
+}
+
+/** Any other error comes from a reply that reports success, but cannot be read. */
+function mayHaveHappened(error: unknown): boolean {
+  if (error instanceof ClientError) return error.mayHaveHappened === true;
+  return !(error instanceof CliError) || error.message.endsWith(MAY_HAVE_HAPPENED);
+}
