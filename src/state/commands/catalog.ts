@@ -93,6 +93,8 @@ export function sameNode(existing: Node, input: Unindexed<Node>): boolean {
   );
 }
 
+const nameOf = ({ Service }: NodeService): string => fold(Service);
+
 /** Removes a node with its services, checks and coordinates, and queues the sessions that end with it. */
 export function nodeDelete(tx: Transaction, name: string): void {
   const node = tx.tables.nodes.get(name);
@@ -103,8 +105,9 @@ export function nodeDelete(tx: Transaction, name: string): void {
     checksDelete(tx, service);
     tx.write({ table: "services", key: keyOf(service.Node, service.ID), before: service, after: null });
   }
-  // Once for each name, because deriving one sorts all its tags.
-  for (const service of new Set(services.map(({ Service }) => fold(Service)))) tx.deriveName(service);
+  // Once for each name, so that a name makes one change.
+  const lostTags = new Set(services.filter((each) => tx.tables.services.lacksTagOf(each)).map(nameOf));
+  for (const name of new Set(services.map(nameOf))) tx.deriveName(name, lostTags.has(name));
   for (const check of tx.tables.checks.onNode(name).toReversed()) writeCheck(tx, check, null);
   coordinatesRemove(tx, name);
   tx.write({ table: "nodes", key: fold(node.Node), before: node, after: null, concerns: [] });

@@ -1,7 +1,6 @@
 // The command being applied. Every write goes through it, so its list of changes is complete and can be rolled back.
 
 import type { Change } from "../change.ts";
-import { sameData } from "../deep-equal.ts";
 import type { KVEntry, NodeService } from "../../types/records.ts";
 import { fold } from "../row-key.ts";
 import type { Tables } from "../tables.ts";
@@ -49,19 +48,20 @@ export class Transaction {
 
   /** Writes a service instance, and updates `service-names` if the names or their tags changed. */
   writeService(key: string, before: NodeService | null, after: NodeService | null): void {
+    const { services } = this.tables;
+    const gainsTag = after !== null && services.lacksTagOf(after);
     this.write({ table: "services", key, before, after });
-    if (before !== null) this.deriveName(before.Service);
-    if (after !== null && (before === null || fold(before.Service) !== fold(after.Service))) {
-      this.deriveName(after.Service);
-    }
+    const keepsName = before !== null && after !== null && fold(before.Service) === fold(after.Service);
+    if (before !== null) this.deriveName(before.Service, services.lacksTagOf(before) || (keepsName && gainsTag));
+    if (after !== null && !keepsName) this.deriveName(after.Service, gainsTag);
   }
 
-  /** Updates one row of `service-names`. */
-  deriveName(name: string): void {
+  /** Updates one row of `service-names`. The caller knows whether its tags changed, so none are compared. */
+  deriveName(name: string, hasOtherTags: boolean): void {
     const key = fold(name);
     const before = this.tables.services.names.get(key) ?? null;
-    const after = this.tables.services.deriveName(key);
-    if (this.tables.services.keepsTags && sameData(before, after)) return;
+    const after = this.tables.services.deriveName(key, hasOtherTags);
+    if (before === after) return;
     this.write({ table: "service-names", key, before, after });
   }
 

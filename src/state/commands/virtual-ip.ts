@@ -33,14 +33,19 @@ function servicesOf(entry: ConfigEntry): string[] {
   return names.filter((name) => name !== "*" && isKeyPart(name));
 }
 
+/** Each entry is searched once, because writing a gateway asks about every service that it lists. */
+const foldedServices = new WeakMap<ConfigEntry, ReadonlySet<string>>();
+
+function putsInMesh(entry: ConfigEntry, service: string): boolean {
+  if (!foldedServices.has(entry)) foldedServices.set(entry, new Set(servicesOf(entry).map(fold)));
+  return foldedServices.get(entry)!.has(fold(service));
+}
+
 /** True if the service has a proxy or a native instance, or if a config entry names it. */
 export function isInMesh({ services, config }: Tables, service: string): boolean {
   if (services.targeting(service).length > 0) return true;
-  const entries = [
-    ...SERVICE_KINDS.flatMap((kind) => config.get(kind, service) ?? []),
-    ...config.withAny("terminating-gateway", [linkTerm(service)]),
-  ];
-  return entries.flatMap(servicesOf).some((name) => fold(name) === fold(service));
+  if (SERVICE_KINDS.flatMap((kind) => config.get(kind, service) ?? []).flatMap(servicesOf).length > 0) return true;
+  return config.withAny("terminating-gateway", [linkTerm(service)]).some((entry) => putsInMesh(entry, service));
 }
 
 /** The topics that `isInMesh` depends on. */

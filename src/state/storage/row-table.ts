@@ -1,6 +1,6 @@
 // Building blocks for tables that are held in memory: rows by key, secondary indexes, and tables with a single row.
 
-import { join, prefixEnd, under } from "../row-key.ts";
+import { join, under } from "../row-key.ts";
 import { collect, createOrderedMap, hasPrefix, type OrderedMap } from "./ordered-map.ts";
 import type { Table, TableSnapshot } from "../table-descriptor.ts";
 
@@ -60,16 +60,6 @@ class SecondaryIndex<Row> {
   /** The rows with this term, in key order. */
   list(term: string): Row[] {
     return collect(this.#rows, under(term));
-  }
-
-  /** The first row with this term that passes a test. */
-  find(term: string, passes: (row: Row) => boolean): Row | undefined {
-    let found: Row | undefined;
-    this.#rows.visit(under(term), prefixEnd(under(term)), (row) => {
-      if (passes(row)) found = row;
-      return found === undefined;
-    });
-    return found;
   }
 
   /** True if any row has this term. */

@@ -40,7 +40,8 @@ export class StoredGroups implements Groups<string> {
   }
 
   has(group: string): boolean {
-    return this.list(group).length > 0;
+    const first = under(group);
+    return [...this.#table.rows(first, prefixEnd(first), false, 1)].length > 0;
   }
 }
 

@@ -8,7 +8,7 @@ import type { Form } from "../../util/shape-check.ts";
 import { formOf } from "../form-from-fields.ts";
 import { GroupIndex } from "../storage/group-index.ts";
 import { fold, keyOf } from "../row-key.ts";
-import { createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
+import { createOrderedMap, type OrderedMap, type OrderedMapView } from "../storage/ordered-map.ts";
 import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { connectTarget, instanceTopics, nodeTopic, partOf } from "../topic.ts";
@@ -48,11 +48,8 @@ export interface ServiceName {
   Tags: readonly string[];
 }
 
-/** How many instances of one service have each tag. `sorted` is reset to null when the set of tags changes. */
-interface TagCounts {
-  counts: Map<string, number>;
-  sorted: readonly string[] | null;
-}
+/** A service with more tags lists them only when they are read, because each instance may have one of its own. */
+const LISTED_TAGS_MAX = 32;
 
 /** Instances, keyed by node and service ID. Later writes change the returned lists, so copy a list to keep it. */
 export class ServiceTable extends RowTable<NodeService> {
@@ -64,7 +61,8 @@ export class ServiceTable extends RowTable<NodeService> {
   /** Only instances that have their own address. */
   readonly #byAddress: GroupIndex<NodeService> = new GroupIndex();
   readonly #byUpstream: GroupIndex<NodeService> = new GroupIndex();
-  readonly #tags: Map<string, TagCounts> = new Map();
+  /** By folded name, how many instances have each tag. */
+  readonly #tags: Map<string, OrderedMap<number>> = new Map();
   readonly #kinds: Map<string, number> = new Map();
   #billable = 0;
   /** If false, the tags of a name are collected each time that they are read. */
@@ -111,21 +109,32 @@ export class ServiceTable extends RowTable<NodeService> {
     if (!this.keepsTags || service.Tags.length === 0) return;
     const name = fold(service.Service);
     let tags = this.#tags.get(name);
-    if (tags === undefined) this.#tags.set(name, (tags = { counts: new Map(), sorted: null }));
-    for (const tag of service.Tags) if (add(tags.counts, tag, by)) tags.sorted = null;
-    if (tags.counts.size === 0) this.#tags.delete(name);
+    if (tags === undefined) this.#tags.set(name, (tags = createOrderedMap()));
+    for (const tag of service.Tags) add(tags, tag, by);
+    if (tags.size === 0) this.#tags.delete(name);
   }
 
-  /** Computes the `service-names` row for a folded name. Returns null if the service has no instances. */
-  deriveName(name: string): ServiceName | null {
+  /** False if each tag of this instance is known to be among those of its service. */
+  lacksTagOf(service: NodeService): boolean {
+    if (!this.keepsTags) return true;
+    const tags = this.#tags.get(fold(service.Service));
+    return service.Tags.some((tag) => tags?.has(tag) !== true);
+  }
+
+  /**
+   * Computes the `service-names` row for a folded name. Returns null if the service has no instances.
+   * @param hasOtherTags if false, the present row is returned unless its name is outdated.
+   */
+  deriveName(name: string, hasOtherTags = true): ServiceName | null {
     // Lists use the spelling of the first instance.
-    const first = this.#byName.list(name)[0];
-    if (first === undefined) return null;
-    if (!this.keepsTags) return withUnreadTags(first.Service, () => this.#byName.list(name));
+    const Name = this.#byName.list(name)[0]?.Service;
+    if (Name === undefined) return null;
+    if (!this.keepsTags) return withUnreadTags(Name, () => this.#byName.list(name));
+    const present = this.names.get(name);
+    if (!hasOtherTags && present?.Name === Name) return present;
     const tags = this.#tags.get(name);
-    if (tags === undefined) return { Name: first.Service, Tags: [] };
-    tags.sorted ??= [...tags.counts.keys()].sort(byCodeUnit);
-    return { Name: first.Service, Tags: tags.sorted };
+    if (tags === undefined) return { Name, Tags: [] };
+    return tags.size > LISTED_TAGS_MAX ? withUnlistedTags(Name, tags.snapshot()) : { Name, Tags: listed(tags) };
   }
 
   /** Builds `service-names` from the loaded instances. */
@@ -187,6 +196,22 @@ export class ServiceTable extends RowTable<NodeService> {
   }
 }
 
+function listed(tags: OrderedMapView<number>): string[] {
+  const list: string[] = [];
+  tags.visitKeys(null, null, (tag) => void list.push(tag));
+  return list;
+}
+
+function withUnlistedTags(Name: string, tags: OrderedMapView<number>): ServiceName {
+  let list: string[] | undefined;
+  return {
+    Name,
+    get Tags() {
+      return (list ??= listed(tags));
+    },
+  };
+}
+
 function withUnreadTags(Name: string, instances: () => readonly NodeService[]): ServiceName {
   return {
     Name,
@@ -202,12 +227,11 @@ function isBillable(service: NodeService): boolean {
   return service.Kind === "" && service.Service !== "consul";
 }
 
-/** Adjusts a counter. Returns true if that created or removed it. */
-function add(counts: Map<string, number>, name: string, by: 1 | -1): boolean {
+/** Adjusts a counter, and removes it at zero. */
+function add(counts: Map<string, number> | OrderedMap<number>, name: string, by: 1 | -1): void {
   const count = (counts.get(name) ?? 0) + by;
   if (count === 0) counts.delete(name);
   else counts.set(name, count);
-  return count === 0 || (count === 1 && by === 1);
 }
 
 function byCodeUnit(a: string, b: string): number {

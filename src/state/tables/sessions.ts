@@ -2,7 +2,8 @@
 
 import type { Session, Unindexed } from "../../types/records.ts";
 import { flag, type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
-import { fold, keyOf } from "../row-key.ts";
+import { fold, join, keyOf } from "../row-key.ts";
+import { GroupIndex } from "../storage/group-index.ts";
 import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
@@ -34,10 +35,20 @@ export const sessionForm: Form<Unindexed<Session>> = record<Unindexed<Session>>(
   StrictTTL: optional(flag),
 });
 
+const nameTerm = (node: string, name: string): string => join(fold(node), name);
+
 /** Sessions, keyed by ID. */
 export class SessionTable extends RowTable<Session> {
   readonly #byNode = this.index((session) => [fold(session.Node)]);
   readonly #byCheck = this.index((session) => checkIds(session).map((id) => keyOf(session.Node, id)));
+  /** By node and name. Only checks of type "session" need it, so it is built on first use. */
+  #byName: GroupIndex<Session> | undefined;
+
+  override write(key: string, before: Session | null, after: Session | null): void {
+    super.write(key, before, after);
+    if (before !== null) this.#byName?.delete(nameTerm(before.Node, before.Name), key);
+    if (after !== null) this.#byName?.set(nameTerm(after.Node, after.Name), key, after);
+  }
 
   get(id: string): Session | undefined {
     return this.records.get(fold(id));
@@ -50,7 +61,11 @@ export class SessionTable extends RowTable<Session> {
 
   /** The first session of a node that has this name, by ID. */
   named(node: string, name: string): Session | undefined {
-    return this.#byNode.find(fold(node), ({ Name }) => Name === name);
+    if (this.#byName === undefined) {
+      const index = (this.#byName = new GroupIndex<Session>());
+      this.records.visit(null, null, (session, key) => index.set(nameTerm(session.Node, session.Name), key, session));
+    }
+    return this.#byName.list(nameTerm(node, name))[0];
   }
 
   /** True when a session is on the node. */
