@@ -136,7 +136,8 @@ export function heapBytes(value: unknown): number {
   if (value instanceof Map) return heapBytes([...value]);
   const fields = value as Record<string, unknown>;
   let bytes = OBJECT_BYTES;
-  for (const key in fields) {
+  // `for … in` is several times slower on decoded rows, because of their prototype.
+  for (const key of Object.keys(fields)) {
     const field = fields[key];
     if (field !== undefined) bytes += FIELD_BYTES + (key.length > NAME_CHARS ? key.length : 0) + heapBytes(field);
   }

@@ -182,12 +182,26 @@ class CountedCursor implements SqlCursor {
     return this.#taking(this.#cursor);
   }
 
-  *#taking<T>(rows: Iterable<T>): Generator<T> {
-    try {
-      yield* rows;
-    } finally {
-      this.#count();
-    }
+  /** A generator would take half as long again as the cursor itself. */
+  #taking<T>(rows: Iterable<T>): IterableIterator<T> {
+    const source = rows[Symbol.iterator]();
+    const taking: IterableIterator<T> = {
+      [Symbol.iterator]: () => taking,
+      next: () => {
+        let step: IteratorResult<T> | undefined;
+        try {
+          return (step = source.next());
+        } finally {
+          if (step === undefined || step.done === true) this.#count();
+        }
+      },
+      return: () => {
+        source.return?.();
+        this.#count();
+        return { done: true, value: undefined };
+      },
+    };
+    return taking;
   }
 
   #count(): void {

@@ -12,6 +12,9 @@ import { beginStaging, commitStaged, discardStaged, STAGED } from "./restore-sta
 /** With `later`, writes outside a transaction wait while a quota is used up (write-behind-table.ts). */
 type Storage = Pick<ObjectStorage, "sql" | "transactionSync"> & { later?: Later };
 
+/** Selects a key as text if it is ASCII without NUL, which is far cheaper to receive than a buffer. */
+const KEY = "CASE length(CAST(k AS TEXT)) WHEN length(k) THEN CAST(k AS TEXT) ELSE k END";
+
 /** All tables of one object. */
 export class SqlTables implements TableStorage {
   readonly #storage: Storage;
@@ -147,9 +150,9 @@ class SqlTable implements StoredTable {
     return rest === undefined ? bytes : concat([bytes, rest]);
   }
 
-  #record([column, value]: SqlValue[]): [string, Uint8Array] {
-    const key = decodeKey(column);
-    return [key, this.#whole(key, value)];
+  #record(row: SqlValue[]): [string, Uint8Array] {
+    const key = decodeKey(row[0]);
+    return [key, this.#whole(key, row[1])];
   }
 
   clear(): void {
@@ -201,18 +204,18 @@ class SqlTable implements StoredTable {
 
   *rows(from: string | null, to: string | null, afterFrom = false, limit = -1): Generator<[string, Uint8Array]> {
     const { where, bindings } = range(this.#name, from, to, afterFrom);
-    const query = `SELECT k, v FROM ${this.#rows} WHERE ${where} ORDER BY k LIMIT ?`;
+    const query = `SELECT ${KEY}, v FROM ${this.#rows} WHERE ${where} ORDER BY k LIMIT ?`;
     for (const row of this.#sql.exec(query, ...bindings, limit).raw()) yield this.#record(row);
   }
 
   *keys(from: string | null, to: string | null): Generator<string> {
     const { where, bindings } = range(this.#name, from, to, false);
-    for (const [key] of this.#sql.exec(`SELECT k FROM ${this.#rows} WHERE ${where} ORDER BY k`, ...bindings).raw())
+    for (const [key] of this.#sql.exec(`SELECT ${KEY} FROM ${this.#rows} WHERE ${where} ORDER BY k`, ...bindings).raw())
       yield decodeKey(key);
   }
 
   last(): [string, Uint8Array] | undefined {
-    const row = first(this.#sql, `SELECT k, v FROM ${this.#rows} WHERE t = ? ORDER BY k DESC LIMIT 1`, this.#name);
+    const row = first(this.#sql, `SELECT ${KEY}, v FROM ${this.#rows} WHERE t = ? ORDER BY k DESC LIMIT 1`, this.#name);
     return row && this.#record(row);
   }
 
@@ -231,7 +234,7 @@ class SqlTable implements StoredTable {
     weight: number,
   ): Generator<[string, Uint8Array]> {
     const { where, bindings } = range(this.#name, from, to, false);
-    const query = `SELECT k, v FROM ${this.#rows} WHERE ${where} AND ${condition} ORDER BY k`;
+    const query = `SELECT ${KEY}, v FROM ${this.#rows} WHERE ${where} AND ${condition} ORDER BY k`;
     for (const row of this.#sql.exec(query, ...bindings, weight).raw()) yield this.#record(row);
   }
 
@@ -278,6 +281,7 @@ function encodeKey(key: string): Uint8Array<ArrayBuffer> {
 }
 
 function decodeKey(column: SqlValue | undefined): string {
+  if (typeof column === "string") return column;
   const bytes = bytesOf(column);
   // Only surrogates and a few other characters start with 0xED.
   if (!bytes.includes(0xed)) return text(bytes);

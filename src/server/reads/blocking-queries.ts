@@ -15,6 +15,7 @@ import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
 import { listIn } from "../../util/list-in-answer.ts";
 import type { Random } from "../../util/random.ts";
 import { checkFence } from "../source-of-truth-fence.ts";
+import { LongReads } from "./long-reads.ts";
 import { Neighbours } from "./wake-empty-prefix.ts";
 import { type ReadCache, uncachedWide } from "./read-cache.ts";
 
@@ -59,7 +60,8 @@ export class Blocking {
       wide: (state, request, rights) => host.cache.wide(state, request, rights, turnsOf(host.timers)),
     };
     const consulRunner = asConsul(host.cache, runner);
-    this.#room = { host, waiting, woken, runner, consulRunner, neighbours: new Neighbours(host.watches) };
+    const neighbours = new Neighbours(host.watches);
+    this.#room = { host, waiting, woken, runner, consulRunner, neighbours, longReads: new LongReads() };
   }
 
   /** How many queries are waiting. */
@@ -117,7 +119,9 @@ function readNow<A, R>(room: WaitingRoom, request: QueryRequest<A, R>): SharedRe
   const runner = isPlain ? room.runner : room.consulRunner;
   if (request.endpoint.wide === undefined || !state.isStored) return gate.read(request, state, runner);
   const turns = turnsOf(host.timers);
-  const short = state.kvWithin(turns.rowsMax, () => gate.read(request, state, runner));
+  const short = room.longReads.attempt(request, () =>
+    state.kvWithin(turns.rowsMax, () => gate.read(request, state, runner)),
+  );
   if (short !== null) return short;
   const long: QueryRunner = {
     ...room.runner,
@@ -173,6 +177,7 @@ interface WaitingRoom {
   readonly host: BlockingHost;
   readonly waiting: Set<Waiting>;
   readonly woken: WorkQueue;
+  readonly longReads: LongReads;
   readonly neighbours: Neighbours;
 }
 

@@ -12,10 +12,14 @@ const ROW_BYTES = 400;
 const MAPS = 4;
 /** The size of the largest row that is cached. */
 const CACHED_BYTES_MAX = 4096;
-/** A scan reads this many rows at a time, so that its caller can await between entries. */
+/** A scan reads pages, so that its caller can await between entries. They grow, because it may want only a few rows. */
 const PAGE_ROWS = 32;
-/** A page of large rows ends early, once it has this size. */
+const PAGE_ROWS_MAX = 256;
+/** A page of large rows ends early, once it takes this much memory. */
 const PAGE_BYTES = 256 * 1024;
+
+const grown = (rows: number): number => Math.min(2 * rows, PAGE_ROWS_MAX);
+
 /** Ends a read that has used up its allowance. */
 class TooWide extends Error {}
 
@@ -87,8 +91,8 @@ export class StoredMap<V> implements OrderedMap<V> {
   *scan(from: string | null = null, to: string | null = null): Generator<[string, V], undefined, undefined> {
     let at = from;
     let isAfter = false;
-    for (;;) {
-      const { page, isLast } = this.page(at, to, isAfter);
+    for (let rows = PAGE_ROWS; ; rows = grown(rows)) {
+      const { page, isLast } = this.page(at, to, isAfter, rows);
       yield* page;
       if (isLast) return;
       [at] = page.at(-1) as [string, V];
@@ -96,15 +100,20 @@ export class StoredMap<V> implements OrderedMap<V> {
     }
   }
 
-  /** One page of entries, starting at or after `from`. A scan would churn the cache, so they are not cached. */
-  page(from: string | null, to: string | null, isAfter: boolean): { page: [string, V][]; isLast: boolean } {
+  /** One page of entries, starting at or after `from`. A scan would churn the cache, so it is not used. */
+  page(
+    from: string | null,
+    to: string | null,
+    isAfter: boolean,
+    rows: number,
+  ): { page: [string, V][]; isLast: boolean } {
     const page: [string, V][] = [];
     let size = 0;
-    for (const [key, bytes] of this.#table.rows(from, to, isAfter, PAGE_ROWS)) {
-      page.push([key, this.#cache.get(key)?.value ?? (this.#storage.decode(bytes) as V)]);
-      if ((size += bytes.length) >= PAGE_BYTES) return { page, isLast: false };
+    for (const [key, bytes] of this.#table.rows(from, to, isAfter, rows)) {
+      page.push([key, this.#storage.decode(bytes) as V]);
+      if ((size += ROW_BYTES + bytes.length) >= PAGE_BYTES) return { page, isLast: false };
     }
-    return { page, isLast: page.length < PAGE_ROWS };
+    return { page, isLast: page.length < rows };
   }
 
   visit(from: string | null, to: string | null, visit: (value: V, key: string) => boolean | void): void {
@@ -236,21 +245,23 @@ class StoredView<V> implements OrderedMapSnapshot<V> {
   *scan(from: string | null = null, to: string | null = null): Generator<[string, V], undefined, undefined> {
     let at = from;
     let isAfter = false;
-    for (;;) {
-      const { page, isLast } = this.#map.page(at, to, isAfter);
+    for (let rows = PAGE_ROWS; ; rows = grown(rows)) {
+      const { page, isLast } = this.#map.page(at, to, isAfter, rows);
       const end = isLast ? to : (page.at(-1) as [string, V])[0];
-      const entries = page.filter(([key]) => !this.#before.has(key));
-      for (const [key, value] of this.#before) {
-        const isIn =
-          (at === null || (isAfter ? key > at : key >= at)) && (end === null || (isLast ? key < end : key <= end));
-        if (isIn && value !== undefined) entries.push([key, value]);
-      }
-      entries.sort(([a], [b]) => (a < b ? -1 : 1));
-      yield* entries;
+      const isIn = (key: string): boolean =>
+        (at === null || (isAfter ? key > at : key >= at)) && (end === null || (isLast ? key < end : key <= end));
+      yield* this.#before.size === 0 ? page : this.#asItWas(page, isIn);
       if (isLast) return;
       at = end;
       isAfter = true;
     }
+  }
+
+  /** Undoes the later writes in a page. `isIn` tells the keys of its range. */
+  #asItWas(page: readonly [string, V][], isIn: (key: string) => boolean): [string, V][] {
+    const entries = page.filter(([key]) => !this.#before.has(key));
+    for (const [key, value] of this.#before) if (value !== undefined && isIn(key)) entries.push([key, value]);
+    return entries.sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   visit(from: string | null, to: string | null, visit: (value: V, key: string) => boolean | void): void {

@@ -25,7 +25,7 @@ before(async () => {
     function* raw(): ReturnType<typeof cursor.raw> {
       for (const row of cursor.raw()) yield (taken++, row);
     }
-    return query.startsWith("SELECT k") ? { ...cursor, raw } : cursor;
+    return /^SELECT (k|CASE)/.test(query) ? { ...cursor, raw } : cursor;
   };
   const log = new SqlLogStore(storage);
   const blobs = new SqlBlobs(storage);
@@ -74,6 +74,13 @@ for (const target of [
     assert.ok(taken < KEYS.length / 4, `${taken} rows were read`);
   });
 }
+
+test("Worker: a long list that is asked for again reads each row once", async () => {
+  for (let round = 0; round < 2; round++) await agent.fetch("GET", "/v1/kv/k/1?recurse");
+  taken = 0;
+  assert.equal(keysIn((await agent.fetch("GET", "/v1/kv/k/1?recurse")).text).length, 1000);
+  assert.equal(taken, 1000);
+});
 
 test("Worker: a streamed key list matches its index despite concurrent writes", async () => {
   const expected = (await agent.fetch("GET", "/v1/kv/k/?recurse")).text;
