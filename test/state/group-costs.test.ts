@@ -52,7 +52,8 @@ test("the list of services changes exactly when its tags do, and earlier rows st
   const rows: [{ Tags: readonly string[] }, string[]][] = [];
   log.value(tagged("first"));
   for (let step = 0; step < 1500; step++) {
-    const [name, before] = [`n${next(60)}`, union()];
+    const name = `n${next(60)}`;
+    const before = union();
     const Tags = Array.from({ length: next(3) }, () => `t${next(55)}`);
     const kind = next(6);
     if (kind === 0) {
