@@ -33,7 +33,7 @@ const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: numb
   raft: [1 / 64, 16 * MIB],
   /** Writes that wait for their commit. More are refused, so this is a last resort: with their copies they fill all. */
   uncommitted: [1 / 5, 64 * MIB],
-  /** Entries that arrive while a snapshot is written, and stay in memory until the next. Large writes then slow down. */
+  /** Entries that arrive while a snapshot is written. Beyond it, large writes slow down. */
   unsaved: [1 / 24, 4096 * MIB],
   /** Old entries that the leader keeps for a follower that is catching up. */
   catchUp: [1 / 8, 256 * MIB],

@@ -42,7 +42,7 @@ export interface SecuredStart {
   readonly sources: readonly ConfigSource[];
 }
 
-/** Sets the machine up if a variable asks for that. Returns null if the flags need no change. @throws OperationalError */
+/** Sets the machine up if a variable asks for that. Null if the flags need no change. @throws OperationalError */
 export async function securedStart(
   config: AgentConfig,
   flags: AgentFlags,

@@ -8,7 +8,7 @@ import { noInvitation } from "../../state/commands/invitation.ts";
 import { fold } from "../../state/row-key.ts";
 import { type ErrorCode, invalid, OperationalError } from "../../types/error.ts";
 import type { Invitation, InvitationTerms } from "../../types/invitation.ts";
-import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
+import type { Join, JoinTokens, ServerAdmission } from "./join-and-renew-calls.ts";
 import type { Listed } from "./lock-out/rotation.ts";
 import { workerTokens } from "./machine-tokens.ts";
 
@@ -29,17 +29,6 @@ export type ListedInvitation = Invitation & { readonly Worker?: string };
 /** What the leader grants to a machine. */
 export interface Admitted extends Pick<InvitationTerms, "Server" | "Datacenter"> {
   readonly tokens: JoinTokens;
-}
-
-/** The secrets of a machine's own two tokens. */
-export type MachineTokens = Record<"agent" | "dns", string>;
-
-/** A server from a secret asks the leader to create its tokens. */
-export interface ServerAdmission {
-  readonly node: string;
-  readonly nodeId: string;
-  readonly tokens: MachineTokens;
-  readonly proof: string;
 }
 
 /** The leader's side of invitations and secrets. */

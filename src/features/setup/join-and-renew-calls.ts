@@ -9,7 +9,6 @@ import { invalid } from "../../types/error.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { loadPki, type Subject } from "../ca/pki/index.ts";
 import type { SignedCertificate } from "./agent-ca.ts";
-import type { ServerAdmission } from "./endpoints.ts";
 import type { Listed, Rotation } from "./lock-out/rotation.ts";
 
 const MARK = utf8("setup/1\n");
@@ -36,6 +35,17 @@ export interface Renewal {
 
 /** The tokens that a machine gets, by their names in `acl.tokens`. */
 export type JoinTokens = Partial<Record<"agent" | "dns" | "replication", string>>;
+
+/** The secrets of a machine's own two tokens. */
+export type MachineTokens = Record<"agent" | "dns", string>;
+
+/** A server from a secret asks the leader to create its tokens. */
+export interface ServerAdmission {
+  readonly node: string;
+  readonly nodeId: string;
+  readonly tokens: MachineTokens;
+  readonly proof: string;
+}
 
 /** The reply to `Join`. */
 export interface Welcome {

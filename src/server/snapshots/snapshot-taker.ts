@@ -109,7 +109,7 @@ export class SnapshotTaker implements ServerPart {
   }
 
   /**
-   * Delays the reply to large entries while the log outgrows the snapshot that will cut it, which holds up their senders.
+   * Delays the reply to large entries, and so their senders, while the log outgrows the snapshot that will cut it.
    * A snapshot needs many turns, and in a flood each turn adds megabytes that stay in memory.
    */
   paced<T>(bytes: number, reply: T | Promise<T>): T | Promise<T> {

@@ -60,7 +60,8 @@ export async function withLaterValues(
       // A row may have been dropped since it was read.
       while (index < (ofKey.at(-1)?.index ?? 0)) ofKey.pop();
       if (index === ofKey.at(-1)?.index && isAfterOf(ofKey.at(-1), entry.after as KVEntry | null)) {
-        const [row, found] = [ofKey.pop()!, later.get(key)];
+        const row = ofKey.pop()!;
+        const found = later.get(key);
         if (isAfterOf(row, found)) values.set(row, found!.Value);
       }
       keep(key, entry.before as KVEntry | null);

@@ -10,8 +10,8 @@ import { OperationalError, refused } from "../../../types/error.ts";
 import { utf8, uuid } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import { record, text } from "../../../util/shape-check.ts";
-import type { MachineTokens, ServerAdmission } from "../endpoints.ts";
 import { holderOf, removeHolder } from "../free-name.ts";
+import type { MachineTokens, ServerAdmission } from "../join-and-renew-calls.ts";
 import { roleOf } from "../lock-out/check-request.ts";
 import { conflict, type Listed, proofOf } from "../lock-out/rotation.ts";
 import type { Signer } from "../lock-out/signer.ts";
@@ -32,7 +32,7 @@ const admissionForm = record<ServerAdmission>({
 export const admissionProof = (signer: Signer, node: string, { agent, dns }: MachineTokens): string =>
   proofOf(signer.authority.pem, `admit ${node} ${agent} ${dns}`);
 
-/** Creates the tokens that a new server has chosen. Returns the roster of the last lock-out. @throws OperationalError */
+/** Creates the tokens that a new server has chosen. Returns the last lock-out's roster. @throws OperationalError */
 export async function admitServer(agent: Agent, signer: Signer, asked: ServerAdmission): Promise<readonly Listed[]> {
   if (admissionForm(asked) !== null) throw malformedCall();
   const { node, nodeId, tokens, proof } = asked;

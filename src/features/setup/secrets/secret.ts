@@ -94,7 +94,7 @@ export function formatSecret(secret: Secret): string {
   return `${SECRET_VARIABLE}=${PREFIX}${encodeBase64Url(concat([body, checksumOf(body)]))}\n`;
 }
 
-/** Takes the file's text or only its word, wrapped as an invitation may be. @throws OperationalError without the text */
+/** Takes the file's text or only its word, also if it is wrapped. @throws OperationalError without the text */
 export function parseSecret(given: string): Secret {
   const { word } = unwrapped(given.replaceAll(COMMENT, "").replace(BEFORE, "").replace(AFTER, ""));
   if (!word.startsWith(PREFIX)) throw invalid(whatElse(word));

@@ -157,7 +157,8 @@ for (const command of ["lock-out stolen", "authority replace"])
   test(`${command} outdates both secrets, which only empty agents need`, OPTIONS, async (t) => {
     const fleet = await Fleet.create(t);
     const [s1, s2, s3] = await fleet.formed();
-    const [stolen, asleep] = [await fleet.machine("stolen"), await fleet.machine("asleep")];
+    const stolen = await fleet.machine("stolen");
+    const asleep = await fleet.machine("asleep");
     for (const client of [stolen, asleep]) fleet.startClient(client);
     await s1.untilNodes(fleet.token, ["s1", "s2", "s3", "stolen", "asleep"]);
     await Promise.all([stolen.kill(), asleep.kill()]);

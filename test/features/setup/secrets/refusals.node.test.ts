@@ -26,7 +26,8 @@ test("a start that could not be safe is refused, and leaves no data", async (t) 
   const east = await fleet.makeSecrets("east", "-datacenter=east");
   const machine = await fleet.machine("s1");
   const file = (name: string, folder = fleet.secrets) => ({ PROCONSUL_SECRET_FILE: join(folder, name) });
-  const [server, client] = [file("server.env"), file("client.env")];
+  const server = file("server.env");
+  const client = file("client.env");
   const word = readFileSync(server.PROCONSUL_SECRET_FILE, "utf8").trim().split("=")[1]!;
   const usual = fleet.words(machine);
   const serving = [...usual, "-server", "-bootstrap-expect=3"];
