@@ -8,6 +8,8 @@ import type { Result } from "./source.ts";
 export interface Row {
   /** Rows with the same key are duplicates. Only the first is used. */
   key: string;
+  /** Rows are sorted by it, and shuffled only among those of the same rank. */
+  rank?: number | undefined;
   answers: readonly ResourceRecord[];
   /** Additional records that belong to `answers`. */
   additionals: readonly ResourceRecord[];
@@ -16,7 +18,7 @@ export interface Row {
 export interface DnsAnswer {
   rcode: number;
   rows: readonly Row[];
-  /** True if the order of the rows has no meaning. */
+  /** True if rows of the same rank are shuffled. */
   shuffle: boolean;
   /** Maximum number of rows to use; 0 means no limit. */
   limit: number;
@@ -106,12 +108,14 @@ export function arrange(answer: DnsAnswer, random: Random, answersMax: number): 
   const targets = answer.alike && rows.length > 1 ? new Set<string>() : null;
   let more = false;
   let used = 0;
+  let rankEnd = 0;
   for (let at = 0; at < rows.length; at += 1) {
     if (answers.length >= answersMax) {
       more = true;
       break;
     }
-    const row = shuffle && (at > 0 || first === -1) ? draw(rows, at, random) : rows[at]!;
+    if (shuffle && at === rankEnd) rankEnd = endOfRank(rows, at);
+    const row = shuffle && (at > 0 || first === -1) ? draw(rows, at, random, rankEnd) : rows[at]!;
     if (keys !== null) {
       if (keys.has(row.key)) continue;
       keys.add(row.key);
@@ -134,9 +138,18 @@ export function aliasCount(records: readonly ResourceRecord[]): number {
   return count;
 }
 
-/** Swaps a random item at index `at` or later into position `at`. */
-function draw<T>(items: T[], at: number, random: Random): T {
-  swap(items, at, at + random.below(items.length - at));
+/** The index after the last row that has the rank of the one at `at`. */
+function endOfRank(rows: readonly Row[], at: number): number {
+  const { rank } = rows[at]!;
+  if (rows.at(-1)!.rank === rank) return rows.length;
+  let end = at + 1;
+  while (rows[end]!.rank === rank) end += 1;
+  return end;
+}
+
+/** Swaps a random item, from index `at` up to but not including `end`, into position `at`. */
+function draw<T>(items: T[], at: number, random: Random, end = items.length): T {
+  swap(items, at, at + random.below(end - at));
   return items[at]!;
 }
 
@@ -165,7 +178,7 @@ export function shuffled<T>(items: readonly T[], random: Random): T[] {
 /** Prepares an answer for reuse from the cache. */
 export function keep(answer: DnsAnswer): void {
   answer.alike = areAlike(answer.rows);
-  if (varies(answer)) answer.deck = new Deck(answer.rows.length);
+  if (varies(answer)) answer.deck = new Deck(endOfRank(answer.rows, 0));
 }
 
 /** True if two rows share a key or an SRV target. */

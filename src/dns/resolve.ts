@@ -23,7 +23,13 @@ import {
   srvRow,
 } from "./build-records.ts";
 import { askRecursors } from "./recursor.ts";
-import { type DnsInstance, type DnsSource, type InstancesLookup, type Result } from "./source.ts";
+import {
+  type DnsInstance,
+  type DnsSource,
+  type InstancesLookup,
+  type PreparedQueryResult,
+  type Result,
+} from "./source.ts";
 import { drive, type Steps, wait } from "./sync-or-async.ts";
 import { type Nameservers, nameserverRecords, soaRecord } from "./zone.ts";
 import { familyOf, nodeAddress } from "./choose-address.ts";
@@ -151,7 +157,7 @@ class Resolution {
   *#service(lookup: Omit<InstancesLookup, "passingOnly">, port: string, asked: Asked, depth: number): Steps<DnsAnswer> {
     const instances = yield* this.#instances(lookup);
     const ttl = serviceTtlSeconds(asked.config, lookup.service);
-    return yield* this.#instanceAnswer(instances, lookup.datacenter, port, asked, ttl, true, depth);
+    return yield* this.#instanceAnswer(instances, lookup.datacenter, port, asked, ttl, null, depth);
   }
 
   *#preparedQuery(lookup: Lookup & { type: "query" }, asked: Asked, depth: number): Steps<DnsAnswer> {
@@ -165,7 +171,7 @@ class Resolution {
     this.#noted(result);
     const ttl = preparedQueryTtlSeconds(asked.config, result);
     // The prepared query has already applied its own health filter.
-    return yield* this.#instanceAnswer(result.instances, result.datacenter, "", asked, ttl, !result.ordered, depth);
+    return yield* this.#instanceAnswer(result.instances, result.datacenter, "", asked, ttl, result.ranks, depth);
   }
 
   /** Builds the answer: NXDOMAIN if there are no instances, NODATA (RFC 2308 §2.2) if none has the requested type. */
@@ -175,18 +181,19 @@ class Resolution {
     port: string,
     asked: Asked,
     ttl: number,
-    shuffle: boolean,
+    ranks: Ranks,
     depth: number,
   ): Steps<DnsAnswer> {
     if (instances.length === 0) return emptyAnswer(RCODE.NXDOMAIN);
     const wan = asked.config.translateWanAddresses && datacenter !== asked.datacenter;
     const srv = asked.type === TYPE.SRV;
     const rows = srv
-      ? yield* this.#srvRows(instances, port, wan, asked, ttl, depth)
-      : yield* this.#addressRows(instances, wan, asked, ttl, shuffle, depth);
+      ? yield* this.#srvRows(instances, port, wan, asked, ttl, ranks, depth)
+      : yield* this.#addressRows(instances, wan, asked, ttl, ranks, depth);
     if (rows === null) return emptyAnswer(RCODE.NXDOMAIN);
     const answer = emptyAnswer();
     if (rows.length === 0) answer.authorities = [this.#soa()];
+    const shuffle = ranks === null || rows.some(({ rank }, at) => rank === rows[at + 1]?.rank);
     return { ...answer, rows, shuffle, limit: srv ? 0 : asked.config.aRecordLimit };
   }
 
@@ -196,24 +203,25 @@ class Resolution {
     wan: boolean,
     asked: Asked,
     ttl: number,
-    shuffle: boolean,
+    ranks: Ranks,
     depth: number,
   ): Steps<Row[]> {
     const rows: Row[] = [];
     const names = new Set<string>();
-    for (const instance of instances) {
+    let namesRank: number | undefined;
+    for (const [at, instance] of instances.entries()) {
+      const rank = ranks?.[at];
       const place = placeOf(instance, asked, wan);
-      if (place?.type === "name") names.add(place.name);
-      else if (place !== null) {
+      if (place?.type === "address") {
         const row = addressRow(instance, place, asked, ttl, null);
-        if (row !== null) rows.push(row);
-      }
+        if (row !== null) rows.push(ranked(row, rank));
+      } else if (place !== null && rank === (namesRank ??= rank)) names.add(place.name);
     }
     if (rows.length > 0 || names.size === 0) return rows;
     const all = [...names];
     // A randomly chosen name must not be cached.
-    if (shuffle && all.length > 1) this.#fresh = null;
-    const target = shuffle ? all[this.#context.random.below(all.length)]! : all[0]!;
+    if (all.length > 1) this.#fresh = null;
+    const target = all[this.#context.random.below(all.length)]!;
     const alias: NameRecord = { type: "CNAME", name: asked.name, ttl, target };
     const chased = yield* this.#chase(target, asked.type, depth);
     return [{ key: target, answers: [alias, ...this.#limited(chased, ttl)], additionals: [] }];
@@ -226,28 +234,31 @@ class Resolution {
     wan: boolean,
     asked: Asked,
     ttl: number,
+    ranks: Ranks,
     depth: number,
   ): Steps<Row[] | null> {
     const rows: Row[] = [];
-    const named: { instance: DnsInstance; srv: { port: number; host: string }; name: string }[] = [];
+    const named: { at: number; srv: { port: number; host: string }; name: string }[] = [];
     let ports = 0;
-    for (const instance of instances) {
+    for (const [at, instance] of instances.entries()) {
       const srv = srvHostAndPort(instance, port, wan);
       if (srv === null) continue;
       ports += 1;
       const place = placeOf(instance, asked, wan);
-      if (place?.type === "name") named.push({ instance, srv, name: place.name });
+      if (place?.type === "name") named.push({ at, srv, name: place.name });
       else if (place !== null) {
         const row = addressRow(instance, place, asked, ttl, srv);
-        if (row !== null) rows.push(row);
+        if (row !== null) rows.push(ranked(row, ranks?.[at]));
       }
     }
     if (ports === 0) return null;
     if (named.length > 0) {
       const glue = yield* this.#chaseAll(new Set(named.map(({ name }) => name)), asked.type, depth);
-      for (const { instance, srv, name } of named) {
-        rows.push(srvRow(instance, asked, ttl, srv, name, this.#limited(glue.get(name) ?? [], ttl)));
+      for (const { at, srv, name } of named) {
+        const row = srvRow(instances[at]!, asked, ttl, srv, name, this.#limited(glue.get(name) ?? [], ttl));
+        rows.push(ranked(row, ranks?.[at]));
       }
+      if (ranks !== null) rows.sort((a, b) => a.rank! - b.rank!);
     }
     return rows;
   }
@@ -422,3 +433,7 @@ function healthy(instances: readonly DnsInstance[], onlyPassing: boolean): reado
     ? instances.filter((instance) => !instance.Checks.some(out))
     : instances;
 }
+
+type Ranks = PreparedQueryResult["ranks"];
+
+const ranked = (row: Row, rank: number | undefined): Row => (rank === undefined ? row : { ...row, rank });

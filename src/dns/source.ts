@@ -61,8 +61,8 @@ export interface PreparedQueryResult extends Result {
   datacenter: string;
   /** The query's TTL, or null to use the service's. */
   ttlSeconds: number | null;
-  /** True if the instances are sorted, for example by distance. Otherwise the caller shuffles them. */
-  ordered: boolean;
+  /** A rising rank for each instance, for example by distance. Those of equal rank take turns, and with null all do. */
+  ranks: readonly number[] | null;
 }
 
 export interface DnsSource {

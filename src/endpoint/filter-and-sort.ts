@@ -92,21 +92,26 @@ export function byDistance<T>(
   near: string,
   nodeNameOf: (row: T) => string,
 ): readonly T[] {
-  const from = state.coordinates(near).value[0]?.Coord;
-  if (from === undefined) return rows;
-  const distances = new Map<string, number>();
-  const distanceOf = (name: string): number => {
-    let found = distances.get(name);
-    if (found === undefined) {
-      const to = state.coordinates(name).value[0]?.Coord;
-      found = to === undefined ? Number.POSITIVE_INFINITY : distance(from, to);
-      distances.set(name, found);
-    }
-    return found;
-  };
-  return [...rows].sort((a, b) => {
+  const distanceOf = distancesFrom(state, near);
+  return rows.toSorted((a, b) => {
     const x = distanceOf(nodeNameOf(a));
     const y = distanceOf(nodeNameOf(b));
     return x === y ? 0 : x - y;
   });
+}
+
+/** Gives each node's distance from `near`. It is infinite if either has no coordinates. */
+export function distancesFrom(state: StateStore, near: string): (node: string) => number {
+  const from = state.coordinates(near).value[0]?.Coord;
+  if (from === undefined) return () => Infinity;
+  const distances = new Map<string, number>();
+  return (node) => {
+    let found = distances.get(node);
+    if (found === undefined) {
+      const to = state.coordinates(node).value[0]?.Coord;
+      found = to === undefined ? Infinity : distance(from, to);
+      distances.set(node, found);
+    }
+    return found;
+  };
 }

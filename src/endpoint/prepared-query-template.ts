@@ -11,13 +11,18 @@ const VARIABLE = /\$\{([^}]*)(\}|$)/g;
 /** The number of variables multiplies with the length of the name. */
 const FILLED_MIB_MAX = 4;
 
-/** Expands every `${…}` in the query's `Service`. @throws OperationalError for an unknown one, or too much text. */
-export function renderTemplate(query: PreparedQuery, name: string): PreparedQuery {
+type Template = Pick<PreparedQuery, "Name" | "Template" | "Service">;
+
+/**
+ * Expands every `${…}` in the query's `Service`. The API accepts no `Peer` and no `SamenessGroup` there.
+ * @throws OperationalError for an unknown one, or too much text.
+ */
+export function renderTemplate<Q extends Template>(query: Q, name: string): Q {
   const groups = groupsOf(query.Template.Regexp, name);
   let chars = 0;
   const put = (text: string): string =>
-    text.replaceAll(VARIABLE, (all, expression: string, end: string) => {
-      if (end === "") return all;
+    text.replaceAll(VARIABLE, (_all, expression: string, end: string) => {
+      if (end === "") throw new OperationalError("refused", `Bad format '${text}': a variable lacks its "}"`);
       const variable = expression.trim();
       const value = valueOf(variable, name, query.Name, groups);
       if (value === null)
@@ -39,23 +44,27 @@ export function renderTemplate(query: PreparedQuery, name: string): PreparedQuer
       ...Service,
       Service: put(Service.Service),
       Near: put(Service.Near),
+      IgnoreCheckIDs: Service.IgnoreCheckIDs?.map(put) ?? null,
       Tags: Template.RemoveEmptyTags ? (tags?.filter((tag) => tag !== "") ?? null) : tags,
       NodeMeta: maps(Service.NodeMeta),
       ServiceMeta: maps(Service.ServiceMeta),
       Failover: {
         ...Service.Failover,
         Datacenters: Service.Failover.Datacenters?.map(put) ?? null,
+        Targets:
+          Service.Failover.Targets?.map(({ Peer, Datacenter }) => ({ Peer: put(Peer), Datacenter: put(Datacenter) })) ??
+          null,
       },
     },
   };
 }
 
-/** @throws OperationalError when the expression does not compile. */
-export function checkTemplate(query: Pick<PreparedQuery, "Template">): void {
-  const { Type, Regexp } = query.Template;
+/** @throws OperationalError if the template would fail whenever it runs. */
+export function checkTemplate(query: Template): void {
+  const { Type } = query.Template;
   if (Type === "") return;
   if (Type !== TEMPLATE_TYPE) throw new OperationalError("refused", `Bad Template.Type '${Type}'`);
-  if (Regexp !== "") compile(Regexp);
+  renderTemplate(query, query.Name);
 }
 
 function compile(expression: string): Pattern {

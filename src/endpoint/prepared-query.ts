@@ -1,5 +1,6 @@
 // Prepared queries: https://developer.hashicorp.com/consul/api-docs/query.
 import type { InstanceHealth, Read } from "../state/reads/results.ts";
+import { fold } from "../state/row-key.ts";
 import type { StateStore } from "../state/store.ts";
 import { coordinateTopic } from "../state/tables/coordinates.ts";
 import { OperationalError, refused } from "../types/error.ts";
@@ -8,7 +9,7 @@ import { isUuid } from "../util/bytes.ts";
 import { parseDuration } from "../util/duration.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { FailoverResult } from "./failover-messages.ts";
-import { byDistance, hasMeta } from "./filter-and-sort.ts";
+import { distancesFrom, hasMeta } from "./filter-and-sort.ts";
 import { itself } from "./gateway-checks.ts";
 import { hasName, isListed, queryNeeds, redacted, storedNeeds, withoutSecrets } from "./prepared-query-permissions.ts";
 import { checkTemplate, renderTemplate } from "./prepared-query-template.ts";
@@ -153,6 +154,8 @@ export interface QueryExecution {
   /** The matching healthy instances, not yet shuffled: in catalog order, or nearest first if `sorted`. */
   nodes: readonly InstanceHealth[];
   sorted: boolean;
+  /** A rank for each of the sorted instances. Those of equal rank take turns. Without it, the order is fixed. */
+  ranks?: readonly number[];
   /** Set after a failover. Names the datacenter that supplied the instances. */
   elsewhere: Pick<FailoverResult, "datacenter" | "failovers"> | null;
 }
@@ -178,26 +181,26 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
     const { Service, Connect } = result.query.Service;
     const whole = state.serviceNodes(Service, { connect: connect || Connect }).value;
     const nodes = visibleAmong(result.nodes, whole, (row) => seesInstance(rights, row));
-    return withFields(result, { query: withoutSecrets(result.query), nodes });
+    const shown = withFields(result, { query: withoutSecrets(result.query), nodes });
+    if (nodes === result.nodes || result.ranks === undefined) return shown;
+    return { ...shown, ranks: result.ranks.filter((_, at) => seesInstance(rights, result.nodes[at]!)) };
   },
   isFiltered: (shown, whole) => shown.nodes !== whole.nodes,
   run(state, { idOrName, near, agent, connect }) {
     const resolved = queryExplain.run(state, idOrName);
     const query = resolved.value;
     const read = instancesFor(state, query, connect);
-    let nodes = read.value;
     const topics = [...resolved.topics, ...read.topics];
     let from = near === "" ? query.Service.Near : near;
     if (from === "_agent") from = agent;
     // The client's address is not known here. `serving/prepared-query-failover.ts` finds its node and queries again.
     if (from === "_ip") from = "";
-    if (from !== "") {
-      nodes = byDistance(state, nodes, from, (row) => row.Node.Node);
-      // The order of a cached answer is valid only until the coordinates change.
-      for (const node of new Set([from, ...nodes.map((row) => row.Node.Node)])) topics.push(coordinateTopic(node));
-    }
+    // The order of a cached answer is valid only until the coordinates change.
+    if (from !== "")
+      for (const node of new Set([from, ...read.value.map((row) => row.Node.Node)])) topics.push(coordinateTopic(node));
+    const order = from === "" ? { nodes: read.value, sorted: false } : nearestFirst(state, read.value, from);
     return {
-      value: { query, nodes, sorted: from !== "", elsewhere: null },
+      value: { query, ...order, elsewhere: null },
       index: Math.max(resolved.index, read.index),
       topics,
     };
@@ -205,6 +208,25 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
   key: ({ idOrName, near, agent, connect }) =>
     near === "" ? JSON.stringify(["query.execute", idOrName, agent, connect]) : null,
 };
+
+/** The instances on `from` itself come first, even without coordinates. */
+function nearestFirst(
+  state: StateStore,
+  instances: readonly InstanceHealth[],
+  from: string,
+): Pick<QueryExecution, "nodes" | "sorted" | "ranks"> {
+  const distanceOf = distancesFrom(state, from);
+  const rows = instances
+    .map((row) => ({ row, distance: fold(row.Node.Node) === fold(from) ? -1 : distanceOf(row.Node.Node) }))
+    .sort((a, b) => (a.distance === b.distance ? 0 : a.distance - b.distance));
+  let rank = -1;
+  const ranks = rows.map(({ distance }, at) => (distance === rows[at - 1]?.distance ? rank : ++rank));
+  return { nodes: rows.map(({ row }) => row), sorted: true, ranks };
+}
+
+/** The rank of each instance, or null if all of them take turns. */
+export const ranksOf = ({ nodes, sorted, ranks }: QueryExecution): readonly number[] | null =>
+  sorted ? (ranks ?? [...nodes.keys()]) : null;
 
 /** The healthy instances that match a query, in catalog order. */
 export function instancesFor(

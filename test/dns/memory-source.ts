@@ -133,7 +133,7 @@ export class MemorySource implements DnsSource {
       service: stored.Service,
       datacenter,
       ttlSeconds: stored.ttlSeconds,
-      ordered: stored.ordered,
+      ranks: stored.ordered ? [...this.services.keys()] : null,
     }));
   }
 

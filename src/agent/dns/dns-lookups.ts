@@ -10,7 +10,7 @@ import type {
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthService } from "../../endpoint/health.ts";
-import { queryExecute, type QueryExecution } from "../../endpoint/prepared-query.ts";
+import { queryExecute, type QueryExecution, ranksOf } from "../../endpoint/prepared-query.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Caller } from "../../rpc/admission/caller.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
@@ -135,14 +135,15 @@ export function dnsSource(
       const args = { idOrName: nameOrId, near: "", agent: config.nodeName, connect: false };
       const asker = tokens.dns;
       const made = (answer: Answer<QueryExecution>): PreparedQueryResult => {
-        const { query, nodes, sorted, elsewhere } = answer.shared.read.value;
+        const execution = answer.shared.read.value;
+        const { query, nodes, elsewhere } = execution;
         const ttl = query.DNS.TTL;
         return {
           instances: nodes,
           service: query.Service.Service,
           datacenter: elsewhere?.datacenter ?? where,
           ttlSeconds: ttl === "" ? null : Math.floor(parseDuration(ttl) / nsPerMs / MS_PER_SECOND),
-          ordered: sorted,
+          ranks: ranksOf(execution),
           ...resultOf(answer, asker),
         };
       };

@@ -11,6 +11,7 @@ import {
   queryGet,
   queryList,
   queryUpdate,
+  ranksOf,
 } from "../../endpoint/prepared-query.ts";
 import { newRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -175,12 +176,15 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
 const clientAddress = ({ request }: Context): string =>
   plainAddress((request.header("x-forwarded-for")?.split(",")[0] || request.remoteAddress).trim());
 
-function executed(c: Context, { query, nodes, sorted, elsewhere }: QueryExecution, limit: number): object {
-  const order = sorted ? [...nodes] : shuffled(nodes, c.agent.random);
+function executed(c: Context, execution: QueryExecution, limit: number): object {
+  const { query, nodes, elsewhere } = execution;
+  const ranks = ranksOf(execution);
+  const order = shuffled([...nodes.keys()], c.agent.random);
+  if (ranks !== null) order.sort((a, b) => ranks[a]! - ranks[b]!);
   const shown = limit > 0 ? order.slice(0, limit) : order;
   return {
     Service: query.Service.Service,
-    Nodes: shown.map(healthShape),
+    Nodes: shown.map((at) => healthShape(nodes[at]!)),
     DNS: query.DNS,
     Datacenter: elsewhere?.datacenter ?? (c.datacenter === "" ? c.agent.datacenter : c.datacenter),
     PeerName: "",

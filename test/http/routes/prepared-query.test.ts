@@ -82,3 +82,67 @@ test("a prepared query's failover target at a peer is stored unchanged", async (
   const [{ Peer, Datacenter }] = (await agent.fetch("GET", `/v1/query/${ID}`)).json()[0].Service.Failover.Targets;
   assert.deepEqual([{ Peer, Datacenter }], Targets);
 });
+
+test("equally near instances take turns in DNS and over HTTP, after those of the node that asks", async () => {
+  const { nodeName } = agent.running.agent.config;
+  const register = (Node: string, at: number) =>
+    agent.fetch("PUT", "/v1/catalog/register", {
+      Node,
+      Address: "10.1.0.1",
+      SkipNodeUpdate: true,
+      Service: { ID: `db${at}`, Service: "db", Address: `10.2.0.${at}`, Port: at },
+    });
+  // None of these nodes has coordinates.
+  for (const at of [1, 2, 3, 4, 5]) await register(`away-${at}`, at);
+  await agent.fetch("POST", "/v1/query", { Name: "db", Service: { Service: "db", Near: "_agent" } });
+  const byDns = (type: "A" | "SRV") => async () =>
+    decode(
+      (await agent.running.dns(queryPacket(type, "db.query.consul"), "udp", "10.0.0.3")) as Uint8Array,
+    ).answers.map(({ data }) => Number(type === "A" ? data.split(".")[3] : data.port));
+  const byHttp = async () =>
+    (await agent.fetch("GET", "/v1/query/db/execute")).json().Nodes.map(({ Service }) => Service.Port);
+  const seenAt = async (ask: () => Promise<number[]>, ...places: number[]) => {
+    const answers = [];
+    for (let count = 0; count < 200; count++) answers.push(await ask());
+    return places.map((place) => [...new Set(answers.map((each) => each[place]))].sort().join(""));
+  };
+  for (const ask of [byDns("A"), byDns("SRV"), byHttp]) assert.deepEqual(await seenAt(ask, 0), ["12345"]);
+  for (const at of [6, 7]) await register(nodeName, at);
+  for (const ask of [byDns("A"), byDns("SRV"), byHttp])
+    assert.deepEqual(await seenAt(ask, 0, 1, 2), ["67", "67", "12345"]);
+});
+
+const everyString = (text: string) => ({
+  Service: text,
+  Near: text,
+  Tags: [text],
+  IgnoreCheckIDs: [text],
+  NodeMeta: { a: text },
+  ServiceMeta: { a: text },
+});
+
+test("a template fills in every string of Service", async () => {
+  const Template = { Type: "name_prefix_match" };
+  const failovers = (text: string) => [{ Datacenters: [text] }, { Targets: [{ Peer: text, Datacenter: text }] }];
+  for (const [at, Failover] of failovers("${name.suffix}").entries()) {
+    const Service = { ...everyString("${name.suffix}"), Failover };
+    await agent.fetch("POST", "/v1/query", { Name: `t${at}-`, Template, Service });
+    const filled = JSON.stringify((await agent.fetch("GET", `/v1/query/t${at}-api/explain`)).json().Query.Service);
+    assert.doesNotMatch(filled, /\$\{/);
+    assert.equal(filled.split('"api"').length, JSON.stringify(Service).split("${").length);
+  }
+});
+
+test("a template with a mistyped variable in any string is refused, and the stored one goes on working", async () => {
+  const stored = { Name: "all-", Template: { Type: "name_prefix_match" }, Service: { Service: "${name.suffix}" } };
+  const { ID } = (await agent.fetch("POST", "/v1/query", stored)).json();
+  for (const text of ["${name.ful}", "${name.full"])
+    for (const [field, value] of Object.entries(everyString(text))) {
+      const reply = await agent.fetch("PUT", `/v1/query/${ID}`, {
+        ...stored,
+        Service: { Service: "web", [field]: value },
+      });
+      assert.match(reply.text, /Bad format '\$\{name\.ful/, field);
+    }
+  assert.equal((await agent.fetch("GET", "/v1/query/all-web/execute")).json().Nodes.length, 3);
+});
