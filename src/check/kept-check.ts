@@ -19,12 +19,21 @@ export interface KeptCheck extends Partial<ResultCounts> {
   readonly deferredUntil: number | null;
   /** See `outputPaidAt`. */
   readonly outputPaidAt: number | null;
+  /** See `reasonPaidAt`. A stored row may lack it. */
+  readonly reasonPaidAt?: number | null;
   /** When the last run that changed anything ended. Null before the first result. */
   readonly ranAt: number | null;
 }
 
 /** The fields of `KeptCheck` that are times. */
-export const KEPT_TIMES = ["expiresAt", "criticalSince", "deferredUntil", "outputPaidAt", "ranAt"] as const;
+export const KEPT_TIMES = [
+  "expiresAt",
+  "criticalSince",
+  "deferredUntil",
+  "outputPaidAt",
+  "reasonPaidAt",
+  "ranAt",
+] as const;
 
 /** True if storing `b` in place of `a` would tell nothing new. */
 export function isSameKept(a: KeptCheck, b: KeptCheck): boolean {
@@ -36,16 +45,23 @@ export function isSameKept(a: KeptCheck, b: KeptCheck): boolean {
 /** Twelve times the default `check_update_interval` is an hour. */
 const UPDATE_INTERVALS = 12;
 const OUTPUTS_AT_ONCE = 3;
+const REASONS_AT_ONCE = 10;
 
 /**
  * Rations the results that change only the output, such as a body with a timestamp: three at once, then one an hour.
  * @param paidAt when the earlier ones are paid off.
  * @returns the new `paidAt`, or null if this output must be dropped.
  */
-export function outputPaidAt(now: number, paidAt: number | null, updateIntervalMs: number): number | null {
-  const costMs = UPDATE_INTERVALS * updateIntervalMs;
+export const outputPaidAt = (now: number, paidAt: number | null, updateIntervalMs: number): number | null =>
+  paidAfter(now, paidAt, UPDATE_INTERVALS * updateIntervalMs, OUTPUTS_AT_ONCE);
+
+/** Likewise for a failing check's new reasons, which may be random words: ten at once, then one in each interval. */
+export const reasonPaidAt = (now: number, paidAt: number | null, updateIntervalMs: number): number | null =>
+  paidAfter(now, paidAt, updateIntervalMs, REASONS_AT_ONCE);
+
+function paidAfter(now: number, paidAt: number | null, costMs: number, atOnce: number): number | null {
   const next = Math.max(now, paidAt ?? now) + costMs;
-  return next - now > OUTPUTS_AT_ONCE * costMs ? null : next;
+  return next - now > atOnce * costMs ? null : next;
 }
 
 /**

@@ -21,3 +21,9 @@ export function capturedOutput(tail: Uint8Array, total: number): string {
   const kept = text(tail);
   return total > tail.length ? `Captured ${tail.length} of ${total} bytes\n...\n${kept}` : kept;
 }
+
+const withoutNumbers = (output: string): string =>
+  output.replace(/[\w+/=.:-]+/g, (word) => (/\d/.test(word) ? "#" : word));
+
+/** Whether two outputs differ in more than their numbers, times, addresses and IDs. */
+export const isOtherReason = (a: string, b: string): boolean => a !== b && withoutNumbers(a) !== withoutNumbers(b);

@@ -3,7 +3,8 @@
 // - The first run is at a random offset within the interval. Each later run starts one interval after the previous one
 //   ends, so runs never overlap. A late start comes off that interval, or one stall would bunch the checks up for good.
 // - A TTL check turns critical unless it is renewed. A delayed agent first reads the updates that wait for it.
-// - An output-only change is synced to the catalog after a random 0.5 to 1.5 times `check_update_interval`.
+// - An output-only change is synced to the catalog after a random 0.5 to 1.5 times `check_update_interval`. A new
+//   reason for a failure is synced at once, unlike in Consul.
 // - A service that stays critical for `deregister_critical_service_after` is removed at the next 30-second sweep.
 // An agent that sleeps pays for each wake-up and each write. It runs its checks in rounds (round-clock.ts), and stores
 // their state when that changes (kept-check.ts).
@@ -14,8 +15,8 @@ import { wasMissed } from "../util/missed-deadline.ts";
 import { JITTER_MS, PatientDeadline, RENEWAL_WATCH_MS } from "../util/patient-deadline.ts";
 import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
-import { isSameKept, type KeptCheck, outputPaidAt, renewedExpiry } from "./kept-check.ts";
-import { expiredOutput, pushedOutput } from "./output.ts";
+import { isSameKept, type KeptCheck, outputPaidAt, reasonPaidAt, renewedExpiry } from "./kept-check.ts";
+import { expiredOutput, isOtherReason, pushedOutput } from "./output.ts";
 import { hasRun, RoundClock, type Waking } from "./round-clock.ts";
 import { type CheckSpec, isSameSpec } from "./spec.ts";
 import { ResultCounter } from "./status-and-thresholds.ts";
@@ -110,6 +111,7 @@ interface Entry {
   deadline: HeapEntry<Entry> | null;
   isSlow: boolean;
   outputPaidAt: number | null;
+  reasonPaidAt: number | null;
   /** When its last run ended. */
   ranAt: number | null;
   /** The state in the last `keep` effect. */
@@ -212,6 +214,7 @@ export class CheckScheduler {
       deadline: null,
       isSlow: (same ?? kept)?.isSlow ?? false,
       outputPaidAt: (same ?? kept)?.outputPaidAt ?? null,
+      reasonPaidAt: (same ?? kept)?.reasonPaidAt ?? null,
       ranAt: (same ?? kept)?.ranAt ?? null,
       kept: kept ?? old?.kept ?? null,
     };
@@ -280,13 +283,22 @@ export class CheckScheduler {
   #showResult(now: number, entry: Entry, status: CheckStatus, output: string, effects: CheckEffect[]): void {
     if (this.#rounds === null) return this.#show(now, entry, status, output, effects);
     let shown = output;
-    if (status === entry.status && output !== entry.output && entry.ranAt !== null && !this.#discardsOutput) {
+    const isOutputOnly = status === entry.status && output !== entry.output && !this.#discardsOutput;
+    if (isOutputOnly && entry.ranAt !== null && !this.#takesReason(now, entry, output)) {
       const paidAt = outputPaidAt(now, entry.outputPaidAt, this.#updateIntervalMs);
       if (paidAt === null) shown = entry.output;
       else entry.outputPaidAt = paidAt;
     }
     // The outputs are rationed already, and deferring one would cost a wake-up.
     this.#show(now, entry, status, shown, effects, true);
+  }
+
+  /** True if a check that keeps its status fails for a new reason, and its ration allows that. */
+  #takesReason(now: number, entry: Entry, output: string): boolean {
+    if (entry.status === "passing" || !isOtherReason(output, entry.output)) return false;
+    const paidAt = reasonPaidAt(now, entry.reasonPaidAt, this.#updateIntervalMs);
+    entry.reasonPaidAt = paidAt ?? entry.reasonPaidAt;
+    return paidAt !== null;
   }
 
   #told(now: number, { id, status, output }: CheckInput & { type: "told" }, effects: CheckEffect[]): void {
@@ -396,7 +408,8 @@ export class CheckScheduler {
     } else if (beginsToFail) this.#critical(entry, now);
     if (status === entry.status && output === entry.output && !beginsToFail) return;
     const isFirstFailure = beginsToFail || (status === "critical" && entry.output === "");
-    const sync = !isNews && !isFirstFailure && this.#updateIntervalMs > 0 ? "deferred" : "now";
+    const isUrgent = isNews || isFirstFailure || this.#updateIntervalMs === 0 || this.#takesReason(now, entry, output);
+    const sync = isUrgent ? "now" : "deferred";
     entry.status = status;
     entry.output = output;
     if (sync === "now") entry.deferredUntil = null;
@@ -417,7 +430,8 @@ export class CheckScheduler {
 
   #keep(entry: Entry, effects: CheckEffect[]): void {
     const { id, spec, status, output, pushed, isSlow, criticalSince, deferredUntil, ranAt } = entry;
-    const times = { expiresAt: spec.kind === "ttl" ? entry.dueAt : null, outputPaidAt: entry.outputPaidAt };
+    const { outputPaidAt, reasonPaidAt } = entry;
+    const times = { expiresAt: spec.kind === "ttl" ? entry.dueAt : null, outputPaidAt, reasonPaidAt };
     const kept = {
       kind: spec.kind,
       status,

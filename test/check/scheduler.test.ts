@@ -447,3 +447,20 @@ test("checks that a stall has made run together spread over their interval again
   for (const id of ids) clock.result(id, "passing");
   assert.deepEqual(offsets(), before);
 });
+
+test("a failing check's new reason is synced at once, within a ration, and new numbers wait", () => {
+  const clock = new Clock(300_000);
+  clock.add("c", ttl(86_400_000));
+  const syncOf = (output: string, status: CheckStatus = "critical") =>
+    clock.input({ type: "ttl-update", id: "c", status, output }).find((effect) => effect.type === "status").sync;
+  const outputs = ["refused at 10:00:01", "refused at 10:00:02", "disk is 99% full", "disk is 100% full"];
+  assert.deepEqual(
+    outputs.map((output) => syncOf(output)),
+    ["now", "deferred", "now", "deferred"],
+  );
+  assert.equal([..."abcdefghijklmnopqrst"].filter((word) => syncOf(word) === "now").length, 9);
+  clock.advance(300_000);
+  assert.equal(syncOf("timed out"), "now");
+  clock.advance(3_600_000);
+  assert.deepEqual([syncOf("well", "passing"), syncOf("fine", "passing")], ["now", "deferred"]);
+});

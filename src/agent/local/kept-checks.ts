@@ -89,6 +89,9 @@ export class KeptChecks {
 
 function shifted(kept: KeptCheck, byMs: number): KeptCheck {
   const moved = { ...kept };
-  for (const field of KEPT_TIMES) moved[field] = kept[field] === null ? null : kept[field] + byMs;
+  for (const field of KEPT_TIMES) {
+    const at = kept[field] ?? null;
+    moved[field] = at === null ? null : at + byMs;
+  }
   return moved;
 }
