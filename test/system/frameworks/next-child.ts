@@ -53,9 +53,13 @@ writeFiles(project, {
   "next.config.mjs": "export default { cacheComponents: true, partialPrefetching: true };",
   "app/loading.tsx": "export default () => null;",
   "app/built/page.tsx": builtPage('"use cache";'),
+  "app/counted/page.tsx": manual["app/instances/page.tsx"].replace("await connection();", '"use cache";'),
 });
 // The types from development still name the removed pages.
 rmSync(join(project, ".next/dev"), { recursive: true });
 const banner = await build(app);
-await serve(app.start, async () => assert.match(await page("/built"), new RegExp(banner)));
+await serve(app.start, async () => {
+  assert.match(await page("/built"), new RegExp(banner));
+  for (const path of ["/instances", "/counted"]) assert.match(await page(path), /instances: 1/);
+});
 finish();
