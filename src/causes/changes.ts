@@ -69,12 +69,13 @@ export function changeOf(row: JournalRow): Change | null {
       if (row.ExpiresAt !== undefined)
         return { ...common, kind: "keys", view: "kv", mark: "~", text: "was given a TTL" };
       if ((Before?.Session ?? "") === (After?.Session ?? "")) return { ...common, kind: "keys", view: "kv" };
+      if (!After) return { ...common, kind: "locks", view: "kv" };
       return {
         ...common,
         kind: "locks",
         view: "kv",
         mark: "lock",
-        text: After?.Session ? "was locked" : "was unlocked",
+        text: After.Session ? "was locked" : "was unlocked",
       };
     case "config":
       return { ...common, kind: "config", view: "config" };
@@ -119,12 +120,14 @@ function healthChange(row: JournalRow): Change | null {
   const from = statusIn(row.Before);
   const to = statusIn(row.After);
   if (from === to || (!row.After && from !== "maintenance")) return null;
-  let text = row.Before ? `went from ${from} to ${to}` : `got a new check with the status ${to}`;
+  // Its instance may have other checks, so the line says nothing about the whole.
+  const named = `the check “${check.Name || check.CheckID}”`;
+  let text = `${to === "warning" ? "has a warning from" : "fails"} ${named}`;
   // An agent registers a check as critical, until it has a result.
   const isNew = (side: Fields | null): boolean =>
     side?.Status === "critical" && !side.Output && !!side.Type && side.CreateIndex === side.ModifyIndex;
   if (!row.Before && to === "critical" && isNew(row.After)) return null;
-  if (to === "passing") text = isNew(row.Before) ? "passed its first check" : "is passing again";
+  if (to === "passing") text = `passes ${named}${isNew(row.Before) ? "" : " again"}`;
   if (to === "maintenance") text = "entered maintenance";
   else if (from === "maintenance") text = "left maintenance";
   else if (check.CheckID === "serfHealth") text = to === "passing" ? "answers again" : "stopped answering";

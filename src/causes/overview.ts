@@ -1,4 +1,5 @@
 // What the web UI's first view and the command `status` say about a whole datacenter.
+import type { FailingCheck } from "../types/journal.ts";
 import type { RouteProblem } from "../types/route-health.ts";
 import { type CatalogRow, type CheckRow, type Group, type NodeRow, type ServiceRow, tagsOf } from "./catalog.ts";
 import type { HealthProblem } from "./problems.ts";
@@ -32,11 +33,16 @@ export const isObjectItself = (agent: AgentKind | null, row?: Partial<ServiceRow
 /** Whether nothing but the servers' own service is registered. */
 export const hasNoOwnService = (services: readonly Group[]): boolean => services.every(({ name }) => name === "consul");
 
-/** When a failing check got its status, by its row of /v1/watch/health/since. The row may be about another status. */
-export const failingSinceMs = (
-  { Status }: CheckRow,
-  row: { Status: string; Since: string | null } | undefined,
-): number | undefined => (row?.Since && row.Status === Status ? Date.parse(row.Since) : undefined);
+/** A row of /v1/watch/health/since. */
+export type SinceRow = Pick<FailingCheck, "Since" | "TroubleSince"> & { readonly Status: string };
+
+/** When a failing check got its status. The row may be about another status. */
+export const failingSinceMs = ({ Status }: CheckRow, row: SinceRow | undefined): number | undefined =>
+  row?.Since && row.Status === Status ? Date.parse(row.Since) : undefined;
+
+/** When the trouble began that the check is part of. That is the age of a problem. */
+export const troubleSinceMs = (check: CheckRow, row: SinceRow | undefined): number | undefined =>
+  failingSinceMs(check, row?.TroubleSince === undefined ? row : { ...row, Since: row.TroubleSince });
 
 /** Maintenance is listed with the problems, but is not one. */
 export const isOpen = ({ status }: HealthProblem): boolean => status !== "maintenance";

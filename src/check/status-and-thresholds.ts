@@ -1,24 +1,11 @@
 // Check statuses: aggregation, maintenance mode, and thresholds such as `success_before_passing` that prevent flapping
 // (https://developer.hashicorp.com/consul/docs/register/health-check/vm).
+import { isMaintenanceId } from "../types/maintenance.ts";
 import type { CheckStatus } from "../types/records.ts";
 import type { CheckTiming } from "./spec.ts";
 
 /** The combined status of a node's or instance's checks. `maintenance` outranks critical. */
 export type AggregateStatus = CheckStatus | "maintenance";
-
-/** The id of the node maintenance check, and the id prefix of service maintenance checks. */
-export const nodeMaintenanceId = "_node_maintenance";
-const serviceMaintenancePrefix = "_service_maintenance:";
-
-/** The id of the check that puts a service into maintenance mode. */
-export function serviceMaintenanceId(serviceId: string): string {
-  return serviceMaintenancePrefix + serviceId;
-}
-
-/** True for the id of a node or service maintenance check. */
-export function isMaintenanceId(checkId: string): boolean {
-  return checkId === nodeMaintenanceId || checkId.startsWith(serviceMaintenancePrefix);
-}
 
 /** The reasons shown in a maintenance check's Notes when the operator gave none. */
 export const nodeMaintenanceReason =

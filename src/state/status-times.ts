@@ -1,5 +1,6 @@
 // Remembers since when each failing check has had its status. This is not replicated. A store on storage keeps it there
 // too, because its server loses its memory whenever it sleeps.
+import { isMaintenanceId } from "../types/maintenance.ts";
 import type { HealthCheck } from "../types/records.ts";
 import type { Change } from "./change.ts";
 import { keyOf } from "./row-key.ts";
@@ -7,27 +8,42 @@ import type { StateStorage } from "./storage/stored-tables.ts";
 
 const TABLE = "status-times";
 
+/** `troubleMs` is left out if it is `sinceMs`, and null if it is not known. */
+type Times = [sinceMs: number, troubleMs?: number | null];
 /** The index tells a time from one that a restore or an earlier version has outdated. */
-type Row = [modifyIndex: number, sinceMs: number];
+type Row = [modifyIndex: number, ...Times];
 
 const rowKeyOf = ({ Node, CheckID }: HealthCheck): string => keyOf(Node, CheckID);
 
 /** The status times of one store. */
 export class StatusTimes {
   /** Keyed by the store's rows, so a time is kept as long as its check. */
-  readonly #times = new WeakMap<HealthCheck, number>();
+  readonly #times = new WeakMap<HealthCheck, Times>();
   readonly #storage: StateStorage | null;
+  readonly #checksOf: (node: string, serviceId: string) => readonly HealthCheck[];
 
-  constructor(storage: StateStorage | null) {
+  constructor(storage: StateStorage | null, checksOf: (node: string, serviceId: string) => readonly HealthCheck[]) {
     this.#storage = storage;
+    this.#checksOf = checksOf;
   }
 
   /** Undefined if this server did not see the status change. */
   get(check: HealthCheck): number | undefined {
+    return this.#timesOf(check)?.[0];
+  }
+
+  /** Since when the check's instance or node has had that status, even if another check began it and has recovered. */
+  troubleMs(check: HealthCheck): number | undefined {
+    const [sinceMs, troubleMs = sinceMs] = this.#timesOf(check) ?? [];
+    return troubleMs ?? undefined;
+  }
+
+  #timesOf(check: HealthCheck): Times | undefined {
     if (this.#storage === null || this.#times.has(check)) return this.#times.get(check);
     const bytes = this.#storage.tables.table(TABLE).get(rowKeyOf(check));
-    const [index, sinceMs] = bytes === undefined ? [] : (this.#storage.decode(bytes) as Row);
-    return index === check.ModifyIndex ? sinceMs : undefined;
+    if (bytes === undefined) return undefined;
+    const [index, ...times] = this.#storage.decode(bytes) as Row;
+    return index === check.ModifyIndex ? times : undefined;
   }
 
   note(changes: readonly Change[], atMs: number): void {
@@ -36,16 +52,26 @@ export class StatusTimes {
       if (change.table !== "checks") continue;
       const { before, after } = change;
       // Those who hear of this change ask for the old row's time, which the storage is about to lose.
-      const beforeMs = before === null || before.Status === "passing" ? undefined : this.get(before);
-      if (beforeMs !== undefined) this.#times.set(before!, beforeMs);
+      const old = before === null || before.Status === "passing" ? undefined : this.#timesOf(before);
+      if (old !== undefined) this.#times.set(before!, old);
       if (after === null || after.Status === "passing") {
         if (before !== null && before.Status !== "passing") storage?.tables.table(TABLE).delete(rowKeyOf(before));
         continue;
       }
-      const sinceMs = before?.Status === after.Status ? beforeMs : atMs;
-      if (sinceMs === undefined) continue;
-      this.#times.set(after, sinceMs);
-      storage?.tables.table(TABLE).set(rowKeyOf(after), storage.encode([after.ModifyIndex, sinceMs] satisfies Row), 0);
+      const times = before?.Status === after.Status ? old : this.#firstTimes(after, atMs);
+      if (times === undefined) continue;
+      this.#times.set(after, times);
+      storage?.tables.table(TABLE).set(rowKeyOf(after), storage.encode([after.ModifyIndex, ...times] satisfies Row), 0);
     }
+  }
+
+  /** A check that begins to fail joins the trouble of its instance, or else of its node. Maintenance is no trouble. */
+  #firstTimes(check: HealthCheck, atMs: number): Times {
+    const { Node, CheckID, ServiceID, Status, ModifyIndex } = check;
+    if (isMaintenanceId(CheckID)) return [atMs];
+    const isEarlier = (other: HealthCheck): boolean =>
+      other.Status === Status && other.ModifyIndex < ModifyIndex && !isMaintenanceId(other.CheckID);
+    const earlier = this.#checksOf(Node, ServiceID).find(isEarlier) ?? this.#checksOf(Node, "").find(isEarlier);
+    return earlier === undefined ? [atMs] : [atMs, this.troubleMs(earlier) ?? null];
   }
 }

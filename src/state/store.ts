@@ -83,7 +83,7 @@ export class StateStore extends AclReads {
    */
   constructor(storage: StateStorage | null = null, mark?: StateMark) {
     super(storage);
-    this.statusTimes = new StatusTimes(storage);
+    this.statusTimes = new StatusTimes(storage, (node, id) => this.tables.checks.ofInstance(node, id));
     if (mark === undefined) return;
     this.tables.floor.raise(mark.floor);
     this.tables.hash.load(mark.hash);

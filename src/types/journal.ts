@@ -55,6 +55,8 @@ export interface JournalRow {
 export interface FailingCheck extends Pick<HealthCheck, "Node" | "CheckID" | "ServiceID" | "ServiceName" | "Status"> {
   /** When it got this status, in RFC 3339. Null if the server did not see that happen. */
   Since: string | null;
+  /** Set if another check gave its instance or node this status earlier. Null if that time is unknown. */
+  TroubleSince?: string | null;
 }
 
 /** What a history can be about: its path below /v1/history. */

@@ -1,12 +1,8 @@
 // Table-driven tests of thresholds and aggregation.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  aggregateStatus,
-  isMaintenanceId,
-  ResultCounter,
-  serviceMaintenanceId,
-} from "../../src/check/status-and-thresholds.ts";
+import { aggregateStatus, ResultCounter } from "../../src/check/status-and-thresholds.ts";
+import { isMaintenanceId, serviceMaintenanceId } from "../../src/types/maintenance.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
 import { noTiming } from "../support/check-timing.ts";
 

@@ -2,7 +2,7 @@
 // current owner. IDs are compared case-insensitively, because the catalog ignores case and the agent deregisters with
 // its own token.
 import { type Asker, type Need, toRegister, toWrite } from "../../acl/rights.ts";
-import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import { serviceChecks, type ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { fold } from "../../state/row-key.ts";

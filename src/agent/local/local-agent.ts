@@ -1,6 +1,6 @@
 // Bundles the agent's services and checks with the check runner, persistence and anti-entropy, so that the rest of the
 // agent has one object to start and stop.
-import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { CheckDefinition, ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import type { Timers } from "../../host/timers.ts";

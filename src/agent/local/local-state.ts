@@ -5,12 +5,8 @@
 import type { CheckOutcome } from "../../check/alias.ts";
 import { boundedSpec } from "../../check/defaults-and-limits.ts";
 import type { CheckSpec } from "../../check/spec.ts";
-import {
-  nodeMaintenanceId,
-  nodeMaintenanceReason,
-  serviceMaintenanceId,
-  serviceMaintenanceReason,
-} from "../../check/status-and-thresholds.ts";
+import { nodeMaintenanceReason, serviceMaintenanceReason } from "../../check/status-and-thresholds.ts";
+import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus, HealthCheck, NodeService } from "../../types/records.ts";
 import { tokensOfInstance } from "./instance-health.ts";

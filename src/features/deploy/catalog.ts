@@ -1,5 +1,6 @@
 // What discovery says about the instances of a service, and waiting for that to change.
-import { aggregateStatus, isMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { aggregateStatus } from "../../check/status-and-thresholds.ts";
+import { isMaintenanceId } from "../../types/maintenance.ts";
 import type { CliIo } from "../../cli/io.ts";
 import { within } from "../../client/clock.ts";
 import type { Client } from "../../client/command-client.ts";

@@ -1,5 +1,5 @@
 // `services drain`: takes an instance out of discovery and waits for its callers, or brings it back.
-import { serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../../cli/command.ts";
 import { attempt, failed } from "../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";

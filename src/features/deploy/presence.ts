@@ -1,6 +1,6 @@
 // Keeps the instance of a program under `run` at its agent: checks it, sends heartbeats, and takes it away again.
 import type { CheckOutcome } from "../../check/alias.ts";
-import { serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import { errorText } from "../../cli/error-text.ts";
 import { atAgent } from "../../client/registration/at-agent.ts";
 import type { RegisteredService, RegistrationTarget } from "../../client/registration/place.ts";

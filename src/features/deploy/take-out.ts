@@ -1,6 +1,6 @@
 // Puts an instance into maintenance unless it is the last healthy one, also when several machines try at once.
 // DESIGN.md says why this is safe.
-import { serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import { CliError } from "../../cli/command.ts";
 import { errorText } from "../../cli/error-text.ts";
 import { TimeoutError } from "../../client/clock.ts";

@@ -1,7 +1,7 @@
 // What agents ask the servers about URLs. No answer has a check's definition.
 import { toWrite, toRead } from "../../acl/rights.ts";
 import { boundedSpec } from "../../check/defaults-and-limits.ts";
-import { isMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { isMaintenanceId } from "../../types/maintenance.ts";
 import { keep, seesService } from "../../endpoint/acl-filter.ts";
 import { checkService } from "../../endpoint/catalog.ts";
 import { nodeSpellings, serviceNeeds } from "../../endpoint/catalog-permissions.ts";

@@ -2,7 +2,8 @@
 import type { Agent } from "../../agent/agent.ts";
 import { hashedAgentService } from "../../agent/local/local-api-replies.ts";
 import { emptyCheck } from "../../agent/local/registration.ts";
-import { serviceMaintenanceId, serviceMaintenanceReason } from "../../check/status-and-thresholds.ts";
+import { serviceMaintenanceReason } from "../../check/status-and-thresholds.ts";
+import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import { catalogDeregister, catalogRegister } from "../../endpoint/catalog.ts";
 import { localWaitOf } from "../../http/blocking-and-consistency.ts";
 import type { Context } from "../../http/handler-context.ts";

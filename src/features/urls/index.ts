@@ -1,7 +1,7 @@
 // URLs that belong to the datacenter, and that its leader checks. See DESIGN.md.
 import type { Agent } from "../../agent/agent.ts";
 import { healthOf } from "../../agent/local/local-api-replies.ts";
-import { isMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { isMaintenanceId } from "../../types/maintenance.ts";
 import type { Feature, FeaturePart } from "../../http/feature.ts";
 import type { Context } from "../../http/handler-context.ts";
 import { emptyReply, type Reply } from "../../http/reply.ts";

@@ -5,7 +5,8 @@ import { localMaintenance, localServiceDeregister, localServiceRegister } from "
 import type { Agent } from "../../agent/agent.ts";
 import { completeService, emptyCheck, serviceRegistration } from "../../agent/local/registration.ts";
 import type { CheckSpec } from "../../check/spec.ts";
-import { isCheckStatus, serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { isCheckStatus } from "../../check/status-and-thresholds.ts";
+import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import {
   decodeServiceDefinition,
   serviceChecks,

@@ -160,7 +160,7 @@ export class CatalogFindings {
       if (instance !== null) instances.add(instance);
       const { CheckID, Name, Status, Notes } = check;
       const ServiceID = instance?.ID ?? check.ServiceID;
-      const sinceMs = state.statusTimes.get(check);
+      const sinceMs = state.statusTimes.troubleMs(check);
       rows.push({ Node, CheckID, Name, Status, Notes, ServiceID, Output: "", sinceMs } as TimedCheck);
     }
     for (const { ID, Service } of instances)

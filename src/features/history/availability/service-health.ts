@@ -1,6 +1,6 @@
 // The health of one service while the journal is taken back. Every change costs constant time, even that of a node's
 // check with thousands of instances behind it.
-import { nodeMaintenanceId } from "../../../check/status-and-thresholds.ts";
+import { isMaintenanceId } from "../../../types/maintenance.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { AvailabilityState } from "../../../types/availability.ts";
 import type { HealthCheck } from "../../../types/records.ts";
@@ -42,7 +42,7 @@ interface NodeHealth {
 export type CheckState = Pick<HealthCheck, "CheckID" | "Status" | "ServiceID">;
 
 function levelOf({ CheckID, Status }: CheckState): number {
-  if (CheckID === nodeMaintenanceId || CheckID.startsWith("_service_maintenance:")) return MAINTENANCE;
+  if (isMaintenanceId(CheckID)) return MAINTENANCE;
   return Status === "passing" ? PASSING : Status === "warning" ? WARNING : CRITICAL;
 }
 

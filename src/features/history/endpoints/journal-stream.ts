@@ -166,6 +166,7 @@ function* failing(
     for (const check of checks) {
       const { Node, CheckID, ServiceID, ServiceName, Status } = check;
       const sinceMs = times.get(check);
+      const troubleMs = times.troubleMs(check);
       if (seesCheck(rights, check))
         value.push({
           Node,
@@ -174,6 +175,7 @@ function* failing(
           ServiceName,
           Status,
           Since: sinceMs === undefined ? null : timeOf(sinceMs),
+          ...(troubleMs !== sinceMs && { TroubleSince: troubleMs === undefined ? null : timeOf(troubleMs) }),
         });
       else isFiltered = true;
       yield 1;

@@ -28,7 +28,7 @@ export const ownRoutes: readonly RouteRow[] = [
         Managed: c.agent.config.tls.isManaged,
         ChecksRoutes: true,
         // Only on request, because the first request must succeed without a server or a valid token.
-        ...(c.query.has("rights") ? { TokenWrites: await tokenWrites(c) } : {}),
+        ...(c.query.has("rights") ? await tokenWrites(c) : {}),
       }),
   },
   {
@@ -54,11 +54,11 @@ export const ownRoutes: readonly RouteRow[] = [
   },
 ];
 
-/** Whether the token may write anything at all. */
-async function tokenWrites(c: Context): Promise<boolean> {
-  if (!c.agent.config.acl.enabled) return true;
+/** Whether the token may write anything at all, and whether any service. */
+async function tokenWrites(c: Context): Promise<{ TokenWrites: boolean; WritesServices: boolean }> {
   const needs = RESOURCES.map((each): Need => (hasNames(each) ? { ...toWrite(each), scope: "any" } : toWrite(each)));
-  return (await c.act(rightsCheck, needs)).includes(true);
+  const allowed = c.agent.config.acl.enabled ? await c.act(rightsCheck, needs) : needs.map(() => true);
+  return { TokenWrites: allowed.includes(true), WritesServices: allowed[RESOURCES.indexOf("service")]! };
 }
 
 /** Whether the reply may name the agent's node. Without `?rights`, the token is not looked up. */

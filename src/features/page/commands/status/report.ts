@@ -23,6 +23,7 @@ import {
   MAY_BE_HIDDEN,
   remarkOn,
   routedWith,
+  troubleSinceMs,
 } from "../../../../causes/overview.ts";
 import { byUrgency, type HealthProblem, problemsOf, routeText, trafficSummary } from "../../../../causes/problems.ts";
 import { concerns, marked, withRoutes } from "../../../../causes/routes.ts";
@@ -96,13 +97,13 @@ export function reportOf(facts: StatusFacts, name: string | undefined): StatusRe
   const agent = known(facts.agent) ?? null;
   for (const row of facts.rows) if (!isObjectItself(agent, row)) builder.change(undefined, row);
   const catalog = builder.read();
-  const since = sinceOf(facts);
+  const since = sinceOf(facts, failingSinceMs);
   // Names ignore case, so one service may have several spellings.
   const names = name === undefined ? null : [name, ...catalog.services.keys()];
   const routes = (known(facts.routes)?.Problems ?? []).filter(
     ({ Service, Routed }) => names?.some((each) => each === Service || Routed.includes(each)) ?? true,
   );
-  const problems = withRoutes(problemsOf(catalog, since), routes)
+  const problems = withRoutes(problemsOf(catalog, sinceOf(facts, troubleSinceMs)), routes)
     .filter((problem) => names?.some((each) => concerns(problem, each)) ?? true)
     .sort(byUrgency);
   const services = worstFirst(marked(catalog.services, routes).values());
@@ -122,7 +123,7 @@ export function reportOf(facts: StatusFacts, name: string | undefined): StatusRe
   };
 }
 
-function sinceOf({ failing, journal }: StatusFacts): SinceOf {
+function sinceOf({ failing, journal }: StatusFacts, timeIn: typeof failingSinceMs): SinceOf {
   const keyOf = ({ Node, CheckID }: Partial<CheckRow>): string => `${Node}/${CheckID}`;
   const rows = new Map(known(failing)?.map((row) => [keyOf(row), row]));
   const lastChanges = new Map(
@@ -131,7 +132,7 @@ function sinceOf({ failing, journal }: StatusFacts): SinceOf {
       .map((row) => [keyOf((row.After ?? row.Before)!), row]),
   );
   return (check) => {
-    if (check.Status !== "passing") return failingSinceMs(check, rows.get(keyOf(check)));
+    if (check.Status !== "passing") return timeIn(check, rows.get(keyOf(check)));
     const row = lastChanges.get(keyOf(check));
     return row?.After?.Status === "passing" ? timeOf(row) : undefined;
   };
