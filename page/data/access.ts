@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 import type { AclPreview } from "../../src/types/acl-preview.ts";
 import { errorMeans } from "../../src/types/error-phrases.ts";
-import { changedFields, editable } from "../model/acl-edits.ts";
+import { changedFields, editable, withLifetimes } from "../model/acl-edits.ts";
 import { type AclRecord, idOf } from "../model/acl-records.ts";
 import { GRANT_NOUNS, type Kind, NOUNS } from "../model/acl-words.ts";
 import { agent, api, get, inTime, put, statusOf } from "./agent.ts";
@@ -104,7 +104,11 @@ export async function saveRecord(kind: Kind, base: AclRecord | null, draft: AclR
   // The API would replace the method of that name without a word.
   else if (kind === "auth-methods" && (await readRecord(kind, idOf(draft))))
     throw new Error(`There is already an auth method named ${draft.Name}. Choose another name.`);
-  const saved = await put<AclRecord & { SecretID?: string }>(pathOf(kind, base ? idOf(base) : ""), {}, draft);
+  const saved = await put<AclRecord & { SecretID?: string }>(
+    pathOf(kind, base ? idOf(base) : ""),
+    {},
+    withLifetimes(draft),
+  );
   if (base === null && saved.SecretID) newSecret.value = { id: idOf(saved), secret: saved.SecretID };
   return idOf(saved);
 }

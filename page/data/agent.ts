@@ -5,7 +5,7 @@ import { keysOf } from "../../src/client/failover/one-address.ts";
 import { ClientError, type Query, Transport } from "../../src/client/transport.ts";
 import { skewAfter } from "../model/clock.ts";
 import { datacenter, root } from "./place.ts";
-import { recall, remember } from "./settings.ts";
+import { recall, remember, token } from "./settings.ts";
 
 /** The reply of /v1/internal/ui/self. */
 interface Self {
@@ -29,7 +29,6 @@ interface Self {
 }
 
 export const agent = signal<Self | null>(null);
-export const token = recall("token");
 export let api: Transport;
 let address = "";
 /** Where the page found the API, without `/v1`. */
@@ -109,6 +108,13 @@ export async function connect(): Promise<void> {
   self ??= await consulSelf();
   datacenter.value ||= self.Datacenter;
   agent.value = self;
+}
+
+/** Reads what the agent says about itself again. */
+export async function rereadAgent(): Promise<void> {
+  const known = agent.peek();
+  const self = known?.isConsul ? await consulSelf() : await get<Self>("internal/ui/self");
+  if (JSON.stringify(self) !== JSON.stringify(known)) agent.value = self;
 }
 
 async function consulSelf(): Promise<Self> {

@@ -16,7 +16,7 @@ export interface ConfigEntry {
 
 export const nameOf = ({ Kind, Name = Kind }: ConfigEntry): string => `${Kind}/${Name}`;
 
-const pathOf = (name: string): string => `config/${name.split("/").map(encodeURIComponent).join("/")}`;
+export const pathOf = (name: string): string => `config/${name.split("/").map(encodeURIComponent).join("/")}`;
 /** `name` is "kind/name". */
 export const readEntry = <T = ConfigEntry>(name: string): Promise<T | null> => get<T | null>(pathOf(name), {}, null);
 export const lastConfigChange = (): unknown => journal.value.history.changes.findLast(({ kind }) => kind === "config");
@@ -34,11 +34,12 @@ export function useIsPrimary(): boolean | undefined {
 /** Someone else has changed the entry since it was read. */
 export class Conflict extends Error {}
 
+const changed = (name: string): Conflict => new Conflict(`${name} was changed by someone else. Nothing was written.`);
+
 /** Writes by compare-and-set, or deletes if `text` is null. */
 export async function writeEntry(name: string, text: string | null, cas: number): Promise<void> {
-  const changed = new Conflict(`${name} was changed by someone else. Nothing was written.`);
   // An older Consul ignores `cas` when deleting.
-  if (text === null && (await readEntry(name))?.ModifyIndex !== cas) throw changed;
+  if (text === null && (await readEntry(name))?.ModifyIndex !== cas) throw changed(name);
   const request =
     text === null
       ? ({ method: "DELETE", path: pathOf(name) } as const)
@@ -46,7 +47,7 @@ export async function writeEntry(name: string, text: string | null, cas: number)
   const reply = await api.ask({ ...request, query: { cas }, options: inTime() });
   if (reply.text.trim() !== "false") return;
   writes.value++;
-  throw changed;
+  throw changed(name);
 }
 
 /** The first thing that is wrong with the requests that an entry steers, or "". The first view has the rest. */
@@ -78,11 +79,20 @@ export async function saveEntry(
       undefined,
       warning,
     );
-  const index = stored?.ModifyIndex ?? 0;
   const done = `${text === null ? "Deleted" : "Saved"} ${name}`;
   notify(
     done,
-    () => writeEntry(name, base.index === 0 ? null : base.text, index).then(() => notify(`Undone: ${done}`)),
+    () => putBack(name, stored, base.index === 0 ? null : base.text).then(() => notify(`Undone: ${done}`)),
     warning,
   );
+}
+
+/** Compares contents, because a later write that was undone leaves the same entry at another index. */
+async function putBack(name: string, written: ConfigEntry | null, old: string | null): Promise<void> {
+  const current = await readEntry(name);
+  const holds = (entry: object | null): boolean => (current && entry ? isSameEntry(current, entry) : current === entry);
+  // An earlier try may have lost its reply.
+  if (holds(old && JSON.parse(old))) return;
+  if (!holds(written)) throw changed(name);
+  await writeEntry(name, old, current?.ModifyIndex ?? 0);
 }

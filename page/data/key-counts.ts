@@ -3,6 +3,7 @@
 import { computed, effect, signal } from "@preact/signals";
 import type { KeyFields } from "../../src/types/key-fields.ts";
 import type { Uint64 } from "../../src/types/records.ts";
+import type { KeyEdit } from "../model/key-writes.ts";
 import { agent, api, inTime } from "./agent.ts";
 import { isSeen } from "./connection.ts";
 import { journal } from "./store.ts";
@@ -66,6 +67,11 @@ async function count(consistency: "default" | "stale", isAfterGap: boolean): Pro
 /** Counts again, unless nobody looks. It asks the leader, which has seen this page's own writes. */
 export function recount(): void {
   if (counted.peek() !== undefined && journal.peek().isLoaded && isSeen.peek()) void count("default", false);
+}
+
+/** The journal will not tell of edits of expiring keys. */
+export function recountAfter(edits: readonly KeyEdit[]): void {
+  if (edits.some(({ before, after }) => before?.ExpiresAt ?? after?.ExpiresAt ?? after?.ttlMs)) recount();
 }
 
 export function countKeys(): void {

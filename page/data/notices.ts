@@ -16,13 +16,30 @@ export const notices = signal<readonly Notice[]>([]);
 /** How far a long write has got. */
 export const progress = signal("");
 
+/** The notice whose Undo is running. */
+export const undoing = signal<Notice | null>(null);
+const timers = new WeakMap<Notice, number>();
+
+/** The notice stays until its Undo has worked, however long that takes. */
+export async function undo(notice: Notice): Promise<void> {
+  if (undoing.value !== null) return;
+  clearTimeout(timers.get(notice));
+  undoing.value = notice;
+  await notice.undo!().finally(() => (undoing.value = null));
+  dismiss(notice);
+}
+
 export function dismiss(notice: Notice): void {
   notices.value = notices.value.filter((other) => other !== notice);
 }
 
 function show(notice: Notice): void {
-  notices.value = [...notices.value.filter(({ undo }) => undo), notice];
-  setTimeout(() => dismiss(notice), notice.undo || notice.isError ? UNDO_MS : BRIEF_MS);
+  notices.value = [...notices.value.filter((other) => other.undo), notice];
+  const showMs = notice.undo || notice.isError ? UNDO_MS : BRIEF_MS;
+  timers.set(
+    notice,
+    setTimeout(() => dismiss(notice), showMs),
+  );
 }
 
 /** Reports a write, and what is wrong with its result. */

@@ -1,10 +1,8 @@
-// Reads of data that has no watch, and of the token's permissions.
-import { computed, type Signal, signal } from "@preact/signals";
+// Reads of data that has no watch.
+import { computed, signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { entry } from "../../src/causes/catalog.ts";
-import { agent, isRefusal, post, statusOf } from "./agent.ts";
+import { agent, isRefusal } from "./agent.ts";
 import { isSeen, lostSince, noLeaderSince } from "./connection.ts";
-import { onlyLooks } from "./place.ts";
 
 export interface Reading<T> {
   readonly value?: T;
@@ -12,7 +10,7 @@ export interface Reading<T> {
   readonly error?: unknown;
 }
 
-const RETRY_READ_MS = 3000;
+export const RETRY_READ_MS = 3000;
 
 /** Counts this page's writes. */
 export const writes = signal(0);
@@ -70,44 +68,4 @@ export function useCalm<T>(value: T): T {
   return calm.value;
 }
 
-export const whyReadOnly = computed(() => (onlyLooks ? "its address contains “?look”" : (agent.value?.ReadOnly ?? "")));
 export const isOnline = computed(() => lostSince.value === null && noLeaderSince.value === null);
-
-const QUESTIONS_MAX = 64;
-const answers = new Map<string, Signal<boolean | undefined>>();
-const waiting: { question: object; answer: Signal<boolean | undefined> }[] = [];
-
-/** Whether the token has a permission. Undefined until the agent has answered. Questions are sent in batches. */
-export function may(Access: "read" | "write", Resource: string, Segment = ""): boolean | undefined {
-  if (Access === "write" && whyReadOnly.value !== "") return false;
-  if (!agent.value?.ACLs) return true;
-  return entry(answers, `${Access}/${Resource}/${Segment}`, () => {
-    const answer = signal<boolean | undefined>(undefined);
-    if (waiting.push({ question: { Resource, Segment, Access }, answer }) === 1) setTimeout(askRights);
-    return answer;
-  }).value;
-}
-
-/** Whether to offer a control that writes. */
-export const canWrite = (resource: string, segment = ""): boolean =>
-  isOnline.value && may("write", resource, segment) === true;
-
-async function askRights(): Promise<void> {
-  while (waiting.length > 0) {
-    const batch = waiting.splice(0, QUESTIONS_MAX);
-    try {
-      const replies = await post<{ Allow: boolean }[]>(
-        "internal/acl/authorize",
-        batch.map(({ question }) => question),
-      );
-      for (const [at, { answer }] of batch.entries()) answer.value = replies[at]?.Allow;
-    } catch (error) {
-      if (!isRefusal(error)) {
-        waiting.push(...batch);
-        return void setTimeout(askRights, RETRY_READ_MS);
-      }
-      // An old Consul lacks the route. It still refuses the writes that are not allowed.
-      if (statusOf(error) !== 403) for (const { answer } of batch) answer.value = true;
-    }
-  }
-}

@@ -1,6 +1,6 @@
 // What the browser remembers: the token, the colour scheme, and whether single keys are shortcuts.
 import { type Signal, signal } from "@preact/signals";
-import { root } from "./place.ts";
+import { hasDraft, root } from "./place.ts";
 
 type Area = "localStorage" | "sessionStorage";
 
@@ -34,8 +34,25 @@ export const theme = setting("theme");
 /** "off" or empty. */
 export const shortcuts = setting("shortcuts");
 
+/** It begins each stored token, so a sign-out also reaches a tab that was not there to hear of it. */
+const lastSignOut = recall("signed-out");
+if (!recall("token").startsWith(lastSignOut)) remember("token", "");
+export const token = recall("token").slice(lastSignOut.length);
+
 /** Signs in, or out if the token is empty. Reloading ensures that nothing read with the old token stays. */
-export function switchToken(token: string, stay = false): void {
-  remember("token", token, stay ? "localStorage" : "sessionStorage");
+export function switchToken(next: string, stay = false): void {
+  remember("token", next && recall("signed-out") + next, stay ? "localStorage" : "sessionStorage");
+  if (next === "") remember("signed-out", `${Date.now()} `);
   location.reload();
+}
+
+/** A sign-out in any tab signs this one out. */
+export function followSignOut(): void {
+  for (const event of ["storage", "pageshow"])
+    addEventListener(event, () => {
+      if (token === "" || recall("signed-out") === lastSignOut) return;
+      // The question about a draft could keep the token in use.
+      hasDraft.value = false;
+      location.reload();
+    });
 }

@@ -2,13 +2,22 @@
 import { computed, effect } from "@preact/signals";
 import { CatalogBuilder, type CatalogRow, type CheckRow, worstFirst } from "../../src/causes/catalog.ts";
 import type { JournalRow } from "../../src/causes/changes.ts";
-import { failingSinceMs, isObjectItself, isOpen, type NodeDump, rowsOfNode } from "../../src/causes/overview.ts";
+import {
+  failingSinceMs,
+  isObjectItself,
+  isOpen,
+  type NodeDump,
+  rowsOfNode,
+  type SinceRow,
+  troubleSinceMs,
+} from "../../src/causes/overview.ts";
 import { byUrgency, problemsOf } from "../../src/causes/problems.ts";
 import { marked, withRoutes } from "../../src/causes/routes.ts";
 import { History } from "../model/journal.ts";
 import { agent, isObject } from "./agent.ts";
 import { Feed } from "./feed.ts";
 import { retarget, use } from "./live.ts";
+import { doubtRights } from "./rights.ts";
 import { followRoutes, routeProblems } from "./route-health.ts";
 
 const builder = new CatalogBuilder();
@@ -57,11 +66,16 @@ const journalFeed = new Feed<JournalRow>({
   },
 });
 
-/** Whether the server may have older rows than the page has read. */
-export const hasOlderChanges = (): boolean => isCut && depth + 1 < DEPTHS.length;
+const canReadOlder = (): boolean => isCut && depth + 1 < DEPTHS.length;
 
-export function readOlderChanges(): void {
-  if (!hasOlderChanges()) return;
+/** Whether the server may have older rows than the page has read, and how to read them if it can. */
+export const olderChanges = (): { isCut: boolean; readOlder: (() => void) | undefined } => ({
+  isCut: isCut || history.hasDropped,
+  readOlder: canReadOlder() ? readOlderChanges : undefined,
+});
+
+function readOlderChanges(): void {
+  if (!canReadOlder()) return;
   depth++;
   isCut = false;
   retarget(journalFeed, journalPath());
@@ -74,7 +88,7 @@ export const lastChangeMs = (kind: string, name: string): number | undefined =>
   journal.value.history.lastMs(kind, name);
 
 /** The server remembers when a check began to fail for longer than it keeps the row. */
-const sinceFeed = new Feed<{ Status: string; Since: string | null }>({ of: "health/since" });
+const sinceFeed = new Feed<SinceRow>({ of: "health/since" });
 
 export function statusSinceMs(check: CheckRow): number | undefined {
   const key = `${check.Node}/${check.CheckID}`;
@@ -82,8 +96,11 @@ export function statusSinceMs(check: CheckRow): number | undefined {
   return failingSinceMs(check, sinceFeed.state.value.rows.get(key));
 }
 
+const problemSinceMs = (check: CheckRow): number | undefined =>
+  troubleSinceMs(check, sinceFeed.state.value.rows.get(`${check.Node}/${check.CheckID}`));
+
 export const problems = computed(() =>
-  withRoutes(problemsOf(stored.value, statusSinceMs), routeProblems.value).sort(byUrgency),
+  withRoutes(problemsOf(stored.value, problemSinceMs), routeProblems.value).sort(byUrgency),
 );
 export const openProblems = computed(() => problems.value.filter(isOpen));
 
@@ -106,6 +123,12 @@ const RECENT_MS = 3_600_000;
 export function followDatacenter(): void {
   for (const feed of [catalogFeed, sinceFeed, journalFeed]) use(feed, 1);
   followRoutes();
+  // ACLs filter lists silently, so what vanishes may only have been hidden.
+  let size = 0;
+  stored.subscribe(({ services, nodes }) => {
+    if (services.size + nodes.size < size) doubtRights();
+    size = services.size + nodes.size;
+  });
   // Read further back if a recent problem is older than the first rows, to find what changed before it.
   effect(() => {
     const { beginsMs } = journal.value.history;

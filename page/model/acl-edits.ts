@@ -76,3 +76,16 @@ export function configFrom(text: string, stored: AclRecord["Config"]): Record<st
 /** A record as lines, to show what someone else has changed. */
 export const recordText = ({ Rules = "", Config, ...rest }: AclRecord): string =>
   [textOf(rest), configText(Config), Rules].join("\n");
+
+/** The API knows no days, so they become hours. @throws Error that says what to correct. */
+export function withLifetimes(draft: AclRecord): AclRecord {
+  const record = { ...draft };
+  for (const field of ["ExpirationTTL", "MaxTokenTTL"] as const) {
+    const given = draft[field];
+    if (!given) continue;
+    record[field] = given.replaceAll(" ", "").replace(/^([\d.]+)d/, (_, days: string) => `${Number(days) * 24}h`);
+    if (!/^(?:(?:\d+\.?\d*|\.\d+)(?:h|m|[mµun]?s))*$|^0$/.test(record[field]))
+      throw new Error(`“${given}” is not a lifetime. Enter one such as 30m, 24h or 7d.`);
+  }
+  return record;
+}

@@ -1,5 +1,5 @@
 // Compares and merges texts by lines.
-import { diff3Merge, diffComm } from "node-diff3";
+import { diff3Merge, diffComm, diffIndices } from "node-diff3";
 
 export interface DiffLine {
   readonly sign: "-" | "+" | " ";
@@ -74,4 +74,21 @@ export function mergeLines(baseText: string, myText: string, theirText: string):
     ),
     tail,
   ];
+}
+
+/** Both sides' changes of a conflict, if they only lie next to each other. Null if they share a line. */
+export function bothOf({ base, mine, theirs }: Exclude<MergePart, string[]>): string[] | null {
+  if ([base, mine, theirs].some(({ length }) => length > LINES_MAX)) return null;
+  const hunks = [theirs, mine]
+    .flatMap((side) => diffIndices(base, side))
+    .sort((a, b) => a.buffer1[0] - b.buffer1[0] || a.buffer1[1] - b.buffer1[1]);
+  const lines: string[] = [];
+  let at = 0;
+  for (const { buffer1, buffer2Content } of hunks) {
+    const [start, length] = buffer1;
+    if (start < at) return null;
+    lines.push(...base.slice(at, start), ...buffer2Content);
+    at = start + length;
+  }
+  return [...lines, ...base.slice(at)];
 }

@@ -52,6 +52,8 @@ export class History {
   rows: JournalRow[] = [];
   /** Nothing is known before this time. */
   beginsMs = 0;
+  /** It has let go of rows that the server may still have. */
+  hasDropped = false;
   readonly #times = new Map<string, number>();
 
   add(row: JournalRow): void {
@@ -84,6 +86,7 @@ export class History {
       }
     }
     this.reset(kept.length > ROWS_MAX ? timeOf(kept[ROWS_MAX]!) : this.beginsMs, kept.slice(0, ROWS_MAX).reverse());
+    this.hasDropped ||= kept.length > ROWS_MAX;
   }
 
   reset(beginsMs: number, rows: readonly JournalRow[] = []): void {

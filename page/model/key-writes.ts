@@ -77,7 +77,19 @@ export const reverseOf = ({ key, before, after }: KeyEdit, written: KeyEntry | u
   after: before && { Value: before.Value, Flags: before.Flags, ExpiresAt: before.ExpiresAt ?? null },
 });
 
-const OPERATIONS_MAX = 64;
+/** A deadline that is carried over shifts by about a second. */
+const DEADLINE_ERROR_MS = 3000;
+
+/** Whether a key has this content. Null means that it does not exist. */
+export function holds(stored: KeyEntry | null, content: KeyContent | null): boolean {
+  if (stored === null || content === null) return stored === content;
+  const a = leftMs(stored, 0);
+  const b = leftMs(content, 0);
+  const isSameDeadline = a === b || Math.abs(a - b) < DEADLINE_ERROR_MS;
+  return (stored.Value ?? "") === (content.Value ?? "") && stored.Flags === content.Flags && isSameDeadline;
+}
+
+export const OPERATIONS_MAX = 64;
 /** Below the default limit of 512 KiB for a transaction's body. */
 export const TRANSACTION_CHARS_MAX = 480_000;
 

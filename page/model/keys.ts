@@ -65,8 +65,14 @@ export const hexOf = (value: string | null): string =>
     .join("")
     .trim();
 
-/** Why a name cannot be given to a new key, or null. The API's paths could not reach such a key. */
-export const nameFault = (name: string): string | null =>
-  name === "" || /^\/|\/\/|(?:^|\/)\.\.?(?:\/|$)/.test(name)
-    ? "Enter a name without a leading slash, “//”, or a part that is “.” or “..”."
-    : null;
+/** Returns the name of a new key. @throws Error if the API's paths could not reach such a key. */
+export function checkedName(name: string): string {
+  if (name === "" || /^\/|\/\/|(?:^|\/)\.\.?(?:\/|$)/.test(name))
+    throw new Error("Enter a name without a leading slash, “//”, or a part that is “.” or “..”.");
+  const unseen = /(?! )[\p{C}\p{Z}]/u.exec(name);
+  if (unseen === null) return name;
+  const code = unseen[0].codePointAt(0)!.toString(16).toUpperCase().padStart(4, "0");
+  throw new Error(
+    `The name has an invisible character or a special space, U+${code}, after “${name.slice(0, unseen.index)}”. Remove it, or use a plain space.`,
+  );
+}

@@ -22,9 +22,13 @@ const newestFirst = (a: Line, b: Line): number => b.change.row.Index - a.change.
  */
 export function foldLocks(lines: readonly Line[]): Line[] {
   const locked = new Set(lines.filter(({ change }) => change.kind === "locks").map(({ change }) => change.name));
-  // Clients create and delete a lock's key, and a semaphore lists its holders in `.lock`.
-  const isLocking = ({ change: { kind, mark, name } }: Line): boolean =>
-    kind === "locks" || (kind === "keys" && (name.endsWith("/.lock") || (mark !== "~" && locked.has(name))));
+  const deletions = new Map<number, number>();
+  for (const { change } of lines)
+    if (change.mark === "−") deletions.set(change.row.Index, (deletions.get(change.row.Index) ?? 0) + 1);
+  // Clients create and delete a lock's key, one at a time. A semaphore lists its holders in `.lock`.
+  const isLocking = ({ change: { kind, mark, name, row } }: Line): boolean =>
+    !(mark === "−" && deletions.get(row.Index)! > 1) &&
+    (kind === "locks" || (kind === "keys" && (name.endsWith("/.lock") || (mark !== "~" && locked.has(name)))));
   const folded = byOutcome(lines.filter(isLocking)).flatMap((alike) => foldBelow("", alike));
   const kept = new Map(folded.map((line) => [line.change, line]));
   return lines.flatMap((line) => (isLocking(line) ? (kept.get(line.change) ?? []) : line));

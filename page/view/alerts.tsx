@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { AlertReceiver, AlertStatus, AlertTest, OpenAlert } from "../../src/types/alerts.ts";
 import { agent, get, messageOf, put, statusOf } from "../data/agent.ts";
 import { href } from "../data/place.ts";
-import { canWrite, may } from "../data/reads.ts";
+import { canWrite, may } from "../data/rights.ts";
 import { afterTitle, causeOf, deliveryText, receiverKind, receiverState, testResult } from "../model/alerts.ts";
 import { count } from "../model/words.ts";
 import { useHeld } from "./held.ts";

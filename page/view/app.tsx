@@ -5,7 +5,7 @@ import { errorMeans } from "../../src/types/error-phrases.ts";
 import { agent, connect, isRefusal, statusOf } from "../data/agent.ts";
 import { lostSince, noLeaderSince, now } from "../data/connection.ts";
 import { RETRY_MS } from "../data/feed.ts";
-import { dismiss, notices } from "../data/notices.ts";
+import { dismiss, notices, progress, undo, undoing } from "../data/notices.ts";
 import { hasDraft, href, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
 import { catalog, openProblems } from "../data/store.ts";
@@ -141,15 +141,10 @@ const Notices = () => (
     {notices.value.slice(-NOTICES_MAX).map((notice) => (
       <div key={notice} class={notice.isError ? "critical" : ""}>
         <span>{notice.text}</span>
-        {notice.undo && isOnline.value && (
-          <Button
-            run={() => {
-              dismiss(notice);
-              return notice.undo?.();
-            }}
-          >
-            Undo
-          </Button>
+        {undoing.value === notice ? (
+          <span class="dim">{progress.value || "Undoing…"}</span>
+        ) : (
+          notice.undo && isOnline.value && <Button run={() => undo(notice)}>Undo</Button>
         )}
         <button type="button" class="chip" aria-label="Dismiss" onClick={() => dismiss(notice)}>
           ×

@@ -4,7 +4,7 @@ import { useMemo, useState } from "preact/hooks";
 import { agent, isObject } from "../data/agent.ts";
 import { notifyError } from "../data/notices.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
-import { hasOlderChanges, journal, readOlderChanges } from "../data/store.ts";
+import { journal, olderChanges } from "../data/store.ts";
 import { authorOf, type Change, type JournalRow } from "../../src/causes/changes.ts";
 import { entryText } from "../model/config.ts";
 import { type DiffLine, diffLines } from "../model/diff.ts";
@@ -29,30 +29,45 @@ const KINDS = {
 };
 const PAGE = 25;
 
+/** Changes that have been read, oldest first. */
+export interface ChangeSource {
+  readonly changes: readonly Change[];
+  readonly beginsMs: number;
+  /** The server has older ones. */
+  readonly isCut: boolean;
+  /** Absent if no more can be read. */
+  readonly readOlder: (() => void) | undefined;
+}
+
+/** The datacenter's changes, or those of them that are `about` one thing. */
 export function Changes({ about }: { about?: (change: Change) => boolean }) {
   const state = journal.value;
   const kind = about ? "" : parameter("changes");
+  // The deletion of a locked key is of two kinds.
+  const isOfKind = (change: Change): boolean =>
+    kind === "" || change.kind === kind || (kind === "keys" && change.kind === "locks" && change.mark === "−");
+  const changes = useMemo(() => state.history.changes.filter(about ?? isOfKind), [state, kind]);
+  if (!state.isLoaded) return null;
+  return (
+    <ChangeList of={{ changes, beginsMs: state.history.beginsMs, ...olderChanges() }} kind={about ? undefined : kind} />
+  );
+}
+
+/** With `kind`, the reader can choose another kind. */
+export function ChangeList({ of: { changes, beginsMs, isCut, readOlder }, kind }: { of: ChangeSource; kind?: string }) {
   const [most, setMost] = useState(PAGE);
   const opened = useSignal<readonly Change[]>([]);
-  const newest = useMemo(
-    () =>
-      linesOf(state.history.changes.filter((change) => about?.(change) ?? (kind === "" || change.kind === kind))).slice(
-        0,
-        most,
-      ),
-    [state, kind, most],
-  );
+  const newest = useMemo(() => linesOf(changes).slice(0, most), [changes, most]);
   const { rows, waiting, classOf } = useHeld(newest, ({ key }) => key);
-  if (!state.isLoaded) return null;
   const showEarlier = (): void => {
     release();
-    if (rows.length < most) readOlderChanges();
+    if (rows.length < most) readOlder?.();
     else setMost(most + 4 * PAGE);
   };
   return (
     <section aria-label="Changes">
       <Bar title="Changes">
-        {!about && (
+        {kind !== undefined && (
           <select
             aria-label="Kind of change"
             value={kind}
@@ -83,8 +98,8 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
       </div>
       <p class="foot">
         {rows.length < most &&
-          `${rows.length === 0 ? "No changes" : "These are all the changes"}${kind && " of this kind"}${agent.value?.ACLs ? " that you can read" : ""} since ${clockTime(state.history.beginsMs)}. ${hasOlderChanges() ? "" : "There is no record of earlier ones."}`}
-        {(rows.length >= most || hasOlderChanges()) && <Button run={showEarlier}>Show earlier changes</Button>}
+          `${rows.length === 0 ? "No changes" : "These are all the changes"}${kind ? " of this kind" : ""}${agent.value?.ACLs ? " that you can read" : ""} since ${clockTime(beginsMs)}. ${readOlder ? "" : isCut ? "“proconsul history” lists earlier ones." : "There is no record of earlier ones."}`}
+        {(rows.length >= most || readOlder) && <Button run={showEarlier}>Show earlier changes</Button>}
       </p>
     </section>
   );
@@ -114,6 +129,7 @@ function BurstRow({ line: { change, changes, earlier, burst }, opened, startsMin
   const others = opened.value.filter(
     ({ name, row }) => !changes.some((own) => own.name === name && own.row.Index === row.Index),
   );
+  const deleted = new Set(changes.filter(({ mark }) => mark === "−").map(({ name }) => name)).size;
   const isOpen = others.length < opened.value.length;
   const title = folder || "The top folder";
   return (
@@ -123,7 +139,10 @@ function BurstRow({ line: { change, changes, earlier, burst }, opened, startsMin
         <Icon name="lock" />
         <p>
           <a href={href("kv", folder)}>{title}</a>{" "}
-          <span class="dim">had locks on {count(new Set(changes.map(({ name }) => name)).size, "key")}</span>
+          <span class="dim">
+            had locks on {count(new Set(changes.map(({ name }) => name)).size, "key")}
+            {deleted > 0 && `, and ${count(deleted, "key was", "keys were")} deleted`}
+          </span>
         </p>
         <Time ms={change.atMs} />
         <button
@@ -187,7 +206,9 @@ export function ChangeRow({ change, earlier = 0, isFresh, startsMinute }: RowPro
     ? change.text.replace(` on ${change.node}`, "").replace(` from ${change.node}`, "")
     : change.text;
   const unfold = () =>
-    showOnDemand(import("./key-changes.tsx").then(({ KeyChanges }) => <KeyChanges name={name} newest={row.Index} />));
+    showOnDemand(() =>
+      import("./key-changes.tsx").then(({ KeyChanges }) => <KeyChanges name={name} newest={row.Index} />),
+    );
   const body = useMemo(() => {
     const lines = diffOf(change);
     const author = change.kind === "health" || change.kind === "catalog" ? "" : authorOf(row);

@@ -1,16 +1,25 @@
 // Configuration entries, with the same viewer and editor as keys.
 import { errorMeans } from "../../src/types/error-phrases.ts";
 import { agent, get } from "../data/agent.ts";
-import { type ConfigEntry, lastConfigChange, nameOf, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
+import {
+  type ConfigEntry,
+  lastConfigChange,
+  nameOf,
+  pathOf,
+  readEntry,
+  saveEntry,
+  useIsPrimary,
+} from "../data/config.ts";
 import { copy } from "../data/notices.ts";
-import { go, href, parameter, place } from "../data/place.ts";
-import { canWrite, isOnline, may, useRead } from "../data/reads.ts";
+import { go, hasDraft, href, parameter, place } from "../data/place.ts";
+import { isOnline, useRead } from "../data/reads.ts";
+import { canWrite, may } from "../data/rights.ts";
 import { entryText } from "../model/config.ts";
 import { textFilter } from "../model/search.ts";
 import { count } from "../model/words.ts";
-import { Changes } from "./changes.tsx";
 import { ask, closeDialog } from "./dialog.tsx";
 import { Editor, Viewer } from "./editor.tsx";
+import { OwnChanges } from "./own-changes.tsx";
 import { Bar, Button, Empty, Filter, Gone, Head, Secret, Shown, useLastKnown } from "./parts.tsx";
 import { Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
@@ -105,7 +114,8 @@ function Entries({ prefix }: { prefix: string }) {
 
 function EntryView({ name }: { name: string }) {
   const state = useRead(name, () => readEntry(name), lastConfigChange());
-  const { known, goneMs } = useLastKnown(state.value ?? undefined);
+  // A read that is not allowed is refused, so an entry that is missing has been deleted.
+  const { known, goneMs } = useLastKnown(state.value ?? undefined, () => []);
   const isPrimary = useIsPrimary();
   const [, Kind = "", Name] = /^(.+?)\/(.*)$/s.exec(name) ?? [];
   const current = {
@@ -114,7 +124,7 @@ function EntryView({ name }: { name: string }) {
   };
   const isWritable = isPrimary && mayWriteEntry(name);
   const isSplitter = Kind === "service-splitter";
-  const isEditing = isWritable && place.value.query.has("edit");
+  const isEditing = (isWritable || hasDraft.value) && place.value.query.has("edit");
   return (
     <>
       <Head
@@ -165,7 +175,7 @@ function EntryView({ name }: { name: string }) {
           ) : (
             <Empty>There is no such entry.</Empty>
           )}
-          <Changes about={(change) => change.kind === "config" && change.name === name} />
+          <OwnChanges path={pathOf(name)} version={state.value?.ModifyIndex} />
         </>
       )}
     </>

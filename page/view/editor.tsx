@@ -5,7 +5,7 @@ import { messageOf } from "../data/agent.ts";
 import { hasDraft, href, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
 import { journal } from "../data/store.ts";
-import { changedLines, diffLines, firstChangedLine, mergeLines, type MergePart } from "../model/diff.ts";
+import { bothOf, changedLines, diffLines, firstChangedLine, mergeLines, type MergePart } from "../model/diff.ts";
 import { expectsJson, formatJson, jsonFault, scalarWarning } from "../model/json.ts";
 import { count } from "../model/words.ts";
 import { Button, Diff } from "./parts.tsx";
@@ -14,6 +14,8 @@ import { Button, Diff } from "./parts.tsx";
 export interface Version {
   readonly text: string;
   readonly index: number;
+  /** Its bytes are not UTF-8, so `text` is empty. */
+  readonly isBinary?: boolean;
 }
 
 const Numbers = ({ text }: { text: string }) => (
@@ -70,7 +72,7 @@ export function Editor<V extends Version>({ name, current, save, more, whyGone =
   };
   useLayoutEffect(() => {
     // Nothing needs merging if only one side has changed the text.
-    if (isBehind && current.index !== 0 && (!isChanged || current.text === base.text))
+    if (isBehind && current.index !== 0 && !current.isBinary && (!isChanged || current.text === base.text))
       rebase(isChanged ? draft : current.text);
     hasDraft.value = hasChanges;
   });
@@ -101,7 +103,7 @@ export function Editor<V extends Version>({ name, current, save, more, whyGone =
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.key !== "s" || !(event.ctrlKey || event.metaKey)) return;
     event.preventDefault();
-    void submit();
+    if (!event.repeat) void submit();
   };
   const verb =
     stage === "warned"
@@ -176,7 +178,8 @@ export function Editor<V extends Version>({ name, current, save, more, whyGone =
           type="button"
           class={`button ${stage === "warned" ? "danger" : "primary"}`}
           disabled={!canSave}
-          onClick={submit}
+          // The second click of a double click must not pass the warning.
+          onClick={({ detail }) => detail < 2 && submit()}
         >
           {verb}
         </button>
@@ -216,10 +219,10 @@ function Merge({
     (each) => each.name === name && each.row.Index === current.index,
   );
   const who = change?.row.By?.Name ? `Someone with the token “${change.row.By.Name}”` : "Someone";
-  if (current.index === 0)
+  if (current.index === 0 || current.isBinary)
     return (
       <div class="note" role="alert">
-        <p>{whyGone} while you were editing.</p>
+        <p>{current.isBinary ? `${who} stored a binary value` : whyGone} while you were editing.</p>
         <Button run={() => done(draft)}>Keep my text</Button>
       </div>
     );
@@ -239,23 +242,31 @@ function Merge({
         </>
       )}
       {parts.map(
-        (part, at) =>
-          !Array.isArray(part) && (
-            <div class="conflict">
-              <div>
-                <h3>Original</h3>
-                <pre>{part.base.join("\n")}</pre>
-              </div>
-              <div>
-                <h3>Their version</h3>
-                <pre>{part.theirs.join("\n")}</pre>
-                <Button run={() => settle(parts.with(at, part.theirs))}>Keep theirs</Button>
-              </div>
-              <div>
-                <h3>Your version</h3>
-                <pre>{part.mine.join("\n")}</pre>
-                <Button run={() => settle(parts.with(at, part.mine))}>Keep mine</Button>
-              </div>
+        (part, at) => !Array.isArray(part) && <Conflict of={part} keep={(lines) => settle(parts.with(at, lines))} />,
+      )}
+    </div>
+  );
+}
+
+function Conflict({ of, keep }: { of: Exclude<MergePart, string[]>; keep(lines: string[]): void }) {
+  const choices = [
+    ["Their version", of.theirs, "Keep theirs"],
+    ["Your version", of.mine, "Keep mine"],
+    ["Both changes", bothOf(of), "Keep both"],
+  ] as const;
+  return (
+    <div class="conflict">
+      <div>
+        <h3>Original</h3>
+        <pre>{of.base.join("\n")}</pre>
+      </div>
+      {choices.map(
+        ([title, lines, verb]) =>
+          lines && (
+            <div>
+              <h3>{title}</h3>
+              <pre>{lines.join("\n")}</pre>
+              <Button run={() => keep(lines)}>{verb}</Button>
             </div>
           ),
       )}

@@ -1,13 +1,14 @@
 // The top bar, and the settings behind it.
 import { computed } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { agent, get, token } from "../data/agent.ts";
+import { agent, get } from "../data/agent.ts";
 import { useDatacenters } from "../data/cluster.ts";
 import { isAsleep, lostSince, noLeaderSince } from "../data/connection.ts";
 import { keyCounts } from "../data/key-counts.ts";
 import { datacenter, href, place, root } from "../data/place.ts";
-import { useRead, whyReadOnly } from "../data/reads.ts";
-import { shortcuts, theme, THEMES } from "../data/settings.ts";
+import { useRead } from "../data/reads.ts";
+import { useTokenWrites, whyReadOnly } from "../data/rights.ts";
+import { shortcuts, theme, THEMES, token } from "../data/settings.ts";
 import { catalog, openProblems } from "../data/store.ts";
 import { type AclRecord, titleOf } from "../model/acl-records.ts";
 import { VIEW_TITLES } from "../model/address.ts";
@@ -135,12 +136,10 @@ function Liveness() {
 
 function Account() {
   const hasAcls = agent.value?.ACLs;
-  const own = useRead("token", async () => (hasAcls ? get<AclRecord>("acl/token/self") : null), null, 60_000).value;
+  const own = useRead("token", async () => (hasAcls ? get<AclRecord>("acl/token/self") : null), hasAcls, 60_000).value;
   const name =
     own && !own.AccessorID?.endsWith("0000-000000000002") ? titleOf(own) : hasAcls && !token ? "Sign in" : "";
-  const readRights = async () =>
-    hasAcls && !agent.value?.isConsul ? get<{ TokenWrites: boolean }>("internal/ui/self", { rights: true }) : null;
-  const onlyReads = useRead("rights", readRights, null, 60_000).value?.TokenWrites === false && name !== "Sign in";
+  const onlyReads = useTokenWrites()?.TokenWrites === false && name !== "Sign in";
   const isReadOnly = whyReadOnly.value !== "" || onlyReads;
   const isSignedIn = name !== "" && name !== "Sign in";
   return (

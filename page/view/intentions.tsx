@@ -14,7 +14,8 @@ import {
   unlessOff,
 } from "../data/intentions.ts";
 import { href, parameter } from "../data/place.ts";
-import { canWrite, may, useRead } from "../data/reads.ts";
+import { useRead } from "../data/reads.ts";
+import { canWrite, may } from "../data/rights.ts";
 import { services } from "../data/store.ts";
 import {
   ANY,

@@ -2,18 +2,12 @@
 import { writeKeys } from "../data/key-writes.ts";
 import { readEntries } from "../data/keys.ts";
 import { go, href } from "../data/place.ts";
-import { canWrite } from "../data/reads.ts";
+import { canWrite } from "../data/rights.ts";
 import type { KeyEdit } from "../model/key-writes.ts";
-import { isFolder, type KeyEntry, nameFault, parentOf } from "../model/keys.ts";
+import { checkedName, isFolder, type KeyEntry, parentOf } from "../model/keys.ts";
 import { count } from "../model/words.ts";
 import { ask, closeDialog } from "./dialog.tsx";
 import { Button } from "./parts.tsx";
-
-function checked(name: string): string {
-  const fault = nameFault(name);
-  if (fault) throw new Error(fault);
-  return name;
-}
 
 export const askForNewKey = (folder: string): void =>
   ask({
@@ -22,7 +16,7 @@ export const askForNewKey = (folder: string): void =>
     field: { label: "Name", value: folder },
     verb: "Continue",
     run(name) {
-      if (isFolder(checked(name))) throw new Error("Add the key's name after the last slash.");
+      if (isFolder(checkedName(name))) throw new Error("Add the key's name after the last slash.");
       closeDialog();
       go(href("kv", name, { edit: "" }));
     },
@@ -31,7 +25,7 @@ export const askForNewKey = (folder: string): void =>
 const deletion = (before: KeyEntry): KeyEdit => ({ key: before.Key, before, after: null });
 
 async function transfer(from: string, given: string, moves: boolean): Promise<void> {
-  let to = checked(given);
+  let to = checkedName(given);
   if (isFolder(from) !== isFolder(to)) to += isFolder(from) ? "/" : from.slice(parentOf(from).length);
   if (isFolder(from) ? to.startsWith(from) : to === from) throw new Error(`Choose a name outside ${from}.`);
   const [entries, existing] = await Promise.all([readEntries(from), readEntries(to)]);

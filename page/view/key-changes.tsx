@@ -1,7 +1,8 @@
 // The changes behind a folded line. They come from the server, because the page holds only the newest few.
 import { useState } from "preact/hooks";
-import { changeOf, type JournalRow } from "../../src/causes/changes.ts";
+import { changeOf } from "../../src/causes/changes.ts";
 import { get } from "../data/agent.ts";
+import type { ChangesPage } from "../data/key-history.ts";
 import { pathOf } from "../data/keys.ts";
 import { useRead } from "../data/reads.ts";
 import { minuteOf } from "../model/journal.ts";
@@ -16,8 +17,7 @@ const PAGE = 25;
 export function KeyChanges({ name, newest }: { name: string; newest: number }) {
   const [starts, setStarts] = useState([newest]);
   const until = starts.at(-1)!;
-  const read = () =>
-    get<{ Rows: JournalRow[]; Next: number | null }>(`history/${pathOf(name)}`, { until, limit: PAGE });
+  const read = () => get<ChangesPage>(`history/${pathOf(name)}`, { until, limit: PAGE });
   const page = useRead(`${until}`, read, null, 600_000);
   const changes = page.value?.Rows.flatMap((row) => changeOf(row) ?? []) ?? [];
   const next = page.value?.Next;

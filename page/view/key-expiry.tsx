@@ -6,7 +6,7 @@ import { now } from "../data/connection.ts";
 import { writeKeys } from "../data/key-writes.ts";
 import { choiceOf, deadlineOf, type ExpiryChoice, timeLeftText, ttlHelp } from "../model/key-expiry.ts";
 import { leftMs } from "../model/key-writes.ts";
-import { type KeyEntry, valueOf } from "../model/keys.ts";
+import { checkedName, type KeyEntry, valueOf } from "../model/keys.ts";
 import { exactTime } from "../model/words.ts";
 import { Editor } from "./editor.tsx";
 
@@ -26,7 +26,8 @@ export function TimeLeft({ of: { ExpiresAt }, before = "" }: { of: KeyEntry; bef
 
 interface Props {
   name: string;
-  text: string;
+  /** Null if the value is binary. */
+  text: string | null;
   stored: KeyEntry | undefined;
   /** The key as it was last seen, even if it has gone. */
   known: KeyEntry | undefined;
@@ -84,13 +85,18 @@ export function KeyEditor({ name, text, stored, known, hasExpired }: Props) {
   return (
     <Editor
       name={name}
-      current={{ text: stored ? text : "", index: stored?.ModifyIndex ?? 0, stored }}
+      current={{
+        text: (stored && text) ?? "",
+        index: stored?.ModifyIndex ?? 0,
+        isBinary: stored && text === null,
+        stored,
+      }}
       more={{ fields, change: change || "", isValid: deadline !== null }}
       whyGone={hasExpired ? "This key expired" : undefined}
-      save={(draft, base) =>
+      save={async (draft, base) =>
         writeKeys(`Saved ${name}`, [
           {
-            key: name,
+            key: base.stored ? name : checkedName(name),
             before: base.stored ?? null,
             after: { Value: valueOf(draft), Flags: base.stored?.Flags ?? 0, ...deadline },
           },

@@ -2,7 +2,8 @@
 import { useMemo, useState } from "preact/hooks";
 import { messageOf, statusOf } from "../data/agent.ts";
 import { type EarlierValue, readEarlierValues, restoreValue } from "../data/key-history.ts";
-import { canWrite, useCalm, useRead } from "../data/reads.ts";
+import { useCalm, useRead } from "../data/reads.ts";
+import { canWrite } from "../data/rights.ts";
 import { journal } from "../data/store.ts";
 import { diffLines } from "../model/diff.ts";
 import { bytesIn, type KeyEntry, textOf } from "../model/keys.ts";
@@ -98,7 +99,15 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
             <Diff lines={lines.map(({ sign, text }) => ({ sign, text: firstLine(text) }))} most={6} />
           </Secret>
         ) : (
-          <code>{start ? start : <span class="dim">{start === "" ? "empty" : "binary"}</span>}</code>
+          <code>
+            {start ? (
+              <Secret name={name} text={textOf(Value)!}>
+                {start}
+              </Secret>
+            ) : (
+              <span class="dim">{start === "" ? "empty" : "binary"}</span>
+            )}
+          </code>
         )}
       </div>
       {isCurrent ? (

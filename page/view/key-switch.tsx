@@ -2,7 +2,7 @@
 import { useRef } from "preact/hooks";
 import { writeKeys } from "../data/key-writes.ts";
 import { notifyError } from "../data/notices.ts";
-import { canWrite } from "../data/reads.ts";
+import { canWrite } from "../data/rights.ts";
 import { flipped, type KeyEntry, textOf, valueOf } from "../model/keys.ts";
 
 /** Shows the stored value, so it moves only once the write has been made. */

@@ -3,10 +3,11 @@ import { useEffect, useMemo, useRef } from "preact/hooks";
 import { serverMs } from "../data/agent.ts";
 import { pause } from "../data/connection.ts";
 import { recount } from "../data/key-counts.ts";
-import { readEntries, useEntries, useNames } from "../data/keys.ts";
+import { pathOf, readEntries, useEntries, useNames } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { go, hasDraft, href, parameter, place, replace } from "../data/place.ts";
-import { canWrite, may, useCalm, useRead } from "../data/reads.ts";
+import { useCalm, useRead } from "../data/reads.ts";
+import { canWrite, may } from "../data/rights.ts";
 import { hasMachines, lastChangeMs } from "../data/store.ts";
 import { leftMs } from "../model/key-writes.ts";
 import {
@@ -22,14 +23,15 @@ import {
 } from "../model/keys.ts";
 import { textFilter } from "../model/search.ts";
 import { count, shellWord, size } from "../model/words.ts";
-import { Changes } from "./changes.tsx";
 import { Viewer } from "./editor.tsx";
+import { DeletedKeys, OwnValue } from "./folder-notes.tsx";
 import { askForNewKey, KeyActions } from "./key-actions.tsx";
 import { KeyEditor, TimeLeft } from "./key-expiry.tsx";
 import { KeyHistory } from "./key-history.tsx";
 import { KeySwitch } from "./key-switch.tsx";
 import { Holder } from "./locks.tsx";
 import { Icon } from "./marks.tsx";
+import { OwnChanges } from "./own-changes.tsx";
 import { Age, Bar, Button, Empty, Filter, Gone, Head, Secret, useLastKnown } from "./parts.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
@@ -147,6 +149,10 @@ function Folder({ name, names }: { name: string; names: Names }) {
         {canWrite("key", name) && <Button run={() => askForNewKey(name)}>New key…</Button>}
         {name !== "" && below.length > 0 && <KeyActions name={name} />}
       </Head>
+      {name !== "" && names.isLoaded && (names.isWhole || below.length === 0) && (
+        <DeletedKeys folder={name} below={below} />
+      )}
+      {below[0] === name && <OwnValue folder={name} />}
       <Bar>
         <span class="dim">
           {names.isLoaded &&
@@ -234,12 +240,13 @@ function Preview({ of }: { of: KeyEntry | undefined }) {
 function KeyView({ name, names }: { name: string; names: Names }) {
   const state = useEntries(name);
   const stored = state.rows.get(name);
-  const { known, goneMs } = useLastKnown(stored);
+  const { known, goneMs } = useLastKnown(stored, () => [["key", name]]);
   const hasExpired = goneMs !== undefined && leftMs(known, serverMs(goneMs)) < CLOCK_ERROR_MS;
   // A key that can no longer be read has not been deleted.
   const edited = state.isLoaded ? stored : known;
   const text = useMemo(() => textOf(known?.Value ?? null), [known]);
-  const isEditing = place.value.query.has("edit") && text !== null && may("write", "key", name) === true;
+  const canEdit = text !== null && may("write", "key", name) === true;
+  const isEditing = place.value.query.has("edit") && (hasDraft.value || canEdit);
   // Consul's links to folders may lack the final slash.
   const isReallyFolder =
     state.isLoaded &&
@@ -307,7 +314,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
               <Empty>There is no such key.</Empty>
             )}
             {may("read", "key", name) && <KeyHistory name={name} stored={stored} expires={!!known?.ExpiresAt} />}
-            <Changes about={(change) => change.view === "kv" && change.name === name} />
+            <OwnChanges path={pathOf(name)} version={stored?.ModifyIndex} />
           </>
         )
       )}

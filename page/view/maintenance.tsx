@@ -1,8 +1,9 @@
-// Starts and ends maintenance for a node or an instance, at the agent that owns it.
-import { agent, get, isObject, onNode, put, token } from "../data/agent.ts";
-import { notify } from "../data/notices.ts";
+// The button that starts or ends maintenance for a node or an instance, at the agent that owns it.
+import { agent, isObject, onNode } from "../data/agent.ts";
+import { toggleMaintenance } from "../data/maintenance.ts";
 import { datacenter } from "../data/place.ts";
-import { canWrite } from "../data/reads.ts";
+import { canWrite } from "../data/rights.ts";
+import { token } from "../data/settings.ts";
 import { catalog } from "../data/store.ts";
 import { type CatalogNode, type Instance, statusOfCheck } from "../../src/causes/catalog.ts";
 import { URL_NODE } from "../../src/types/url-node.ts";
@@ -29,19 +30,7 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
   )
     return null;
 
-  const path = instance ? `agent/service/maintenance/${encodeURIComponent(name)}` : "agent/maintenance";
-  const set = async (enable: boolean, reason = "") => {
-    // The agent may have been rolled back since the page loaded. Only agents with this route know `?node=`.
-    if ((await get("internal/ui/self", {}, null)) === null)
-      throw new Error(
-        `The agent that serves this web UI cannot forward the request. Run "proconsul maint" on ${node}.`,
-      );
-    await put(path, { enable: String(enable), reason, node });
-  };
-  const change = async (reason = ""): Promise<void> => {
-    await set(!current, reason);
-    notify(`${name} ${current ? "left" : "is in"} maintenance`, () => set(!!current, current?.Notes));
-  };
+  const change = (reason = ""): Promise<void> => toggleMaintenance({ node, id: instance?.id ?? "" }, current, reason);
   const showCommand = (): void => {
     dialog.value = (
       <Dialog label="Maintenance">

@@ -4,7 +4,7 @@ import { agent, dnsName, get, isObject, put } from "../data/agent.ts";
 import { useFeed } from "../data/live.ts";
 import { copy, notify } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
-import { canWrite } from "../data/reads.ts";
+import { canWrite } from "../data/rights.ts";
 import { catalog, nodes, problems, sessionFeed } from "../data/store.ts";
 import type { CatalogNode } from "../../src/causes/catalog.ts";
 import { isSecret } from "../../src/util/secrets.ts";
@@ -91,7 +91,7 @@ const metaOf = ({ name, meta }: CatalogNode): [string, string][] =>
   Object.entries(meta ?? {}).filter(([key, value]) => value !== "" && !(isObject(name) && key.startsWith("consul-")));
 
 export function NodeView({ name }: { name: string }) {
-  const { known: node, goneMs } = useLastKnown(catalog.value.nodes.get(name.toLowerCase()));
+  const { known: node, goneMs } = useLastKnown(catalog.value.nodes.get(name.toLowerCase()), () => [["node", name]]);
   const sessions = [...useFeed(sessionFeed).rows.values()].filter((session) => session.Node === node?.name);
   const changes = <Changes about={(change) => change.node === name} />;
   if (node === undefined)

@@ -6,6 +6,8 @@ import { isSecret } from "../../src/util/secrets.ts";
 import { now } from "../data/connection.ts";
 import { copy, notifyError } from "../data/notices.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
+import { useRead } from "../data/reads.ts";
+import { type Readable, stillReads } from "../data/rights.ts";
 import type { DiffLine } from "../model/diff.ts";
 import { termsOf } from "../model/search.ts";
 import { clockTime, count, duration, exactTime, numbers } from "../model/words.ts";
@@ -159,12 +161,15 @@ export function Chip({ term, amount, children }: { term: string; amount: number 
   );
 }
 
-/** Keeps the last known value after it disappears, and notes when that happened. */
-export function useLastKnown<T>(value: T | undefined): { known?: T; goneMs?: number } {
+/** Keeps the last known value after it disappears, and notes when that happened. What ACLs now hide is dropped. */
+export function useLastKnown<T>(value: T | undefined, needs: (known: T) => Readable[]): { known?: T; goneMs?: number } {
   const last = useRef<{ known?: T; goneMs?: number }>({});
   if (value !== undefined) last.current = { known: value };
   else if (last.current.known !== undefined) last.current.goneMs ??= Date.now();
-  return last.current;
+  const { known, goneMs } = last.current;
+  const { value: isReadable } = useRead(`${goneMs}`, () => stillReads(goneMs ? needs(known!) : []), null, 60_000);
+  if (goneMs === undefined || isReadable) return last.current;
+  return isReadable === undefined ? { known } : {};
 }
 
 export const Gone = ({ what, ms }: { what: string; ms: number | undefined }) =>

@@ -6,6 +6,7 @@ import { now } from "../data/connection.ts";
 import { useNames } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
+import { may } from "../data/rights.ts";
 import { catalog, hasMachines, journal, lastChangeMs, problems, services } from "../data/store.ts";
 import { dashboardUrl } from "../model/address.ts";
 import { entry, type Group, isUrl, tagsOf } from "../../src/causes/catalog.ts";
@@ -56,7 +57,7 @@ export const Services = () => (
           Intentions
         </a>
       )}
-      {!isEmpty.value && <AddUrlButton />}
+      {(!isEmpty.value || may("write", "service") === false) && <AddUrlButton />}
     </Head>
     <ServiceTable />
   </div>
@@ -148,7 +149,10 @@ export function ServiceTable({ title }: { title?: string }) {
 const mayNameInstance = computed(() => parameter("q").startsWith("node:"));
 
 export function Service({ name }: { name: string }) {
-  const { known: service, goneMs } = useLastKnown(catalog.value.services.get(name));
+  const { known: service, goneMs } = useLastKnown(catalog.value.services.get(name), ({ instances }) => [
+    ["service", name],
+    ["node", instances[0]!.node],
+  ]);
   const own = useMemo(() => problems.value.filter((problem) => concerns(problem, name)), [problems.value]);
   const at = parameter("at");
   const side = useMemo(
@@ -225,10 +229,10 @@ export function Unknown({ view, name }: { view: "services" | "nodes"; name: stri
   const last = journal.value.history.changes.findLast((change) => change.view === view && change.name === name);
   return (
     <>
-      <Head title={name} />
+      <Head title={name}>{view === "services" && <AddUrlButton service={name} />}</Head>
       {!catalog.value.isLoaded ? (
         <Missing of={catalog.value} what={name} rule={CATALOG_RULES} />
-      ) : !seesCatalog() ? (
+      ) : !seesCatalog() || may("read", view === "nodes" ? "node" : "service", name) === false ? (
         <Denied what={name} rule={CATALOG_RULES} />
       ) : (
         <Empty>

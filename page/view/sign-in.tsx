@@ -1,8 +1,8 @@
 // What stands in place of data that is missing, and the form that asks for a token.
 import { errorMeans, LACKS_RIGHT } from "../../src/types/error-phrases.ts";
-import { agent, messageOf, statusOf, token } from "../data/agent.ts";
-import { may } from "../data/reads.ts";
-import { switchToken } from "../data/settings.ts";
+import { agent, messageOf, statusOf } from "../data/agent.ts";
+import { may } from "../data/rights.ts";
+import { switchToken, token } from "../data/settings.ts";
 import { Button, Copy } from "./parts.tsx";
 
 /** `isSecret` is for a Worker that has refused to say anything about itself. */

@@ -2,21 +2,25 @@
 import { type Instance, isUrl } from "../../src/causes/catalog.ts";
 import { agent } from "../data/agent.ts";
 import { datacenter } from "../data/place.ts";
-import { canWrite } from "../data/reads.ts";
+import { isOnline } from "../data/reads.ts";
+import { canWrite, useTokenWrites, whyReadOnly } from "../data/rights.ts";
 import { showOnDemand } from "./on-demand.tsx";
 import { Button } from "./parts.tsx";
 
 /** The agent that serves the page takes the URL, so it must be of this datacenter. */
-export const AddUrlButton = ({ service }: { service?: string }) =>
-  datacenter.value === agent.value?.Datacenter && canWrite("service", service) ? (
-    <Button run={() => showOnDemand(import("./urls.tsx").then(({ AddUrl }) => <AddUrl service={service} />))}>
+export function AddUrlButton({ service }: { service?: string }) {
+  const writesSome = useTokenWrites()?.WritesServices && isOnline.value && whyReadOnly.value === "";
+  const mayAdd = canWrite("service", service) || (service === undefined && writesSome);
+  return datacenter.value === agent.value?.Datacenter && mayAdd ? (
+    <Button run={() => showOnDemand(() => import("./urls.tsx").then(({ AddUrl }) => <AddUrl service={service} />))}>
       Add a URL…
     </Button>
   ) : null;
+}
 
 export const RemoveUrlButton = ({ of }: { of: Instance }) =>
   isUrl(of.address) && canWrite("service", of.service) ? (
-    <Button run={() => showOnDemand(import("./urls.tsx").then(({ RemoveUrl }) => <RemoveUrl of={of} />))}>
+    <Button run={() => showOnDemand(() => import("./urls.tsx").then(({ RemoveUrl }) => <RemoveUrl of={of} />))}>
       Remove…
     </Button>
   ) : null;

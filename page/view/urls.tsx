@@ -1,14 +1,15 @@
 // Adds and removes the instances that are URLs, and helps with the first service.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { Instance } from "../../src/causes/catalog.ts";
-import { registerUrl } from "../../src/client/discovery/url-service.ts";
-import { agent, apiAddress, get, isObject, put, token } from "../data/agent.ts";
+import { addressOf, type Instance, type ServiceRow } from "../../src/causes/catalog.ts";
+import { registerUrl, type SendUrl } from "../../src/client/discovery/url-service.ts";
+import { agent, apiAddress, get, isObject, put } from "../data/agent.ts";
 import { useDatacenters } from "../data/cluster.ts";
 import { copy, notify } from "../data/notices.ts";
 import { datacenter } from "../data/place.ts";
-import { canWrite, useRead } from "../data/reads.ts";
-import { recall } from "../data/settings.ts";
+import { useRead } from "../data/reads.ts";
+import { canWrite } from "../data/rights.ts";
+import { recall, token } from "../data/settings.ts";
 import { catalog } from "../data/store.ts";
 import { registrationCode, urlFault } from "../model/urls.ts";
 import { shellWord } from "../model/words.ts";
@@ -21,13 +22,28 @@ const deregister = (id: string): Promise<unknown> => put(`agent/service/deregist
 async function add(name: string, url: string, checkPath: string): Promise<void> {
   const fault = urlFault(name, url, checkPath);
   if (fault) throw new Error(fault);
-  const registerService = async (service: { ID?: string }): Promise<void> => {
-    // A registration would replace the tags and checks of an existing one.
-    if (await get(`agent/service/${encodeURIComponent(service.ID!)}`, {}, null))
-      throw new Error(`${name} already has this URL. Nothing was changed.`);
-    await put("agent/service/register", { "prefer-servers": true }, service);
+  const twice = new Error(`${name} already has this URL. Nothing was changed.`);
+  const [listed, local] = await Promise.all([
+    get<{ Service: ServiceRow }[]>(`health/service/${encodeURIComponent(name)}`).catch(() => []),
+    get<Record<string, ServiceRow>>("agent/services"),
+  ]);
+  const others = [...listed.map(({ Service }) => Service), ...Object.values(local)];
+  const taken = new Set(others.map(({ ID }) => ID.toLowerCase()));
+  let id = "";
+  // The default ID is the same for /a/b and /a-b, and the catalog ignores its case. A registration would replace the other.
+  const registerService: SendUrl = async (service) => {
+    const isSame = (other: ServiceRow | null): boolean =>
+      other?.Service === name && addressOf(other) === addressOf(service);
+    if (others.some(isSame)) throw twice;
+    for (let copy = 1; id === ""; copy++) {
+      const ID = service.ID + (copy > 1 ? `-${copy}` : "");
+      const held = await get<ServiceRow | null>(`agent/service/${encodeURIComponent(ID)}`, {}, null);
+      if (isSame(held)) throw twice;
+      if (!held && !taken.has(ID.toLowerCase())) id = ID;
+    }
+    await put("agent/service/register", { "prefer-servers": true }, { ...service, ID: id });
   };
-  const id = await registerUrl(registerService, name, url, { checkPath });
+  await registerUrl(registerService, name, url, { checkPath });
   const done = `Added ${url} to ${name}`;
   notify(done, () => deregister(id).then(() => notify(`Undone: ${done}`)));
 }

@@ -1,7 +1,7 @@
 // Edits a service-splitter by its weights.
 import { useState } from "preact/hooks";
 import { type ConfigEntry, Conflict, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
-import { canWrite } from "../data/reads.ts";
+import { canWrite } from "../data/rights.ts";
 import { entryText } from "../model/config.ts";
 import { type Split, splitTitle, weightsFault, withWeight } from "../model/splits.ts";
 import { Ask, dialog } from "./dialog.tsx";

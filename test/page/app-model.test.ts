@@ -91,9 +91,9 @@ test("a check that waits for its first result is no failure in the list of chang
   const textOf = (Before: object | null, After: object) =>
     changeOf({ ...write(0, "n/c", Before, After), Kind: "check" })?.text;
   assert.equal(textOf(null, fresh), undefined);
-  assert.equal(textOf(fresh, { ...check, Status: "passing" }), "passed its first check");
+  assert.equal(textOf(fresh, { ...check, Status: "passing" }), "passes the check “c”");
   assert.equal(
     textOf({ ...fresh, Output: "500", ModifyIndex: 2 }, { ...check, Status: "passing" }),
-    "is passing again",
+    "passes the check “c” again",
   );
 });

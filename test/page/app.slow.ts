@@ -46,7 +46,7 @@ async function addsAndRemovesUrl(visitor: Visitor, place: Place, where: string):
   const [added, ...others] = await read(place, "catalog/service/pay");
   assert.deepEqual([added.ServiceID, others], [`pay-${url}`.replace(/[:/]+/g, "-"), []]);
   assert.equal(added.Node === "proconsul-urls", where === "agent");
-  await visitor.sees("passed its first check");
+  await visitor.sees("passes the check");
   await visitor.picture(`${where}-now`);
 
   await page.keyboard.type(`/${url}`);

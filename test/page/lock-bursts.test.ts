@@ -37,3 +37,16 @@ test("a burst keeps its identity as it grows, and ends at a long pause", () => {
   assert.equal(lines([...rows, ...lock("jobs/0"), ...lock("jobs/0")])[0].key, lines(rows)[0].key);
   assert.deepEqual(shown([...rows, { ...write("jobs/late", {}, HELD), ms: 301_000 }]), ["jobs/late 1", "jobs/ 120"]);
 });
+
+test("a locked key that is deleted says so, and keys that one write deletes are never folded as locks", () => {
+  const at = (Index, row) => changeOf({ ...row, Index, Kind: "kv", Time: new Date(0).toISOString() });
+  assert.equal(at(1, write("jobs/1", HELD, null)).text, "was deleted");
+  const keys = Array.from({ length: 10 }, (_, index) => `jobs/${index}`);
+  const locks = keys.map((key, index) => at(index, write(key, null, HELD)));
+  const deletions = keys.map((key, index) => at(99, write(key, index % 2 ? HELD : {}, null)));
+  const own = linesOf([...locks, ...deletions]).filter(({ burst }) => !burst);
+  assert.deepEqual(
+    own.map(({ change }) => `${change.name} ${change.text}`).sort(),
+    keys.map((key) => `${key} was deleted`),
+  );
+});

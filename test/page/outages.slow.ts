@@ -6,33 +6,14 @@ import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { eventually, startAgent } from "../support/process.ts";
 import { freePorts } from "../support/ports.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
-import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
+import { ROOT_TOKEN, send, startPageAgent, startThreeServers } from "./scene.ts";
 
 let browser: Browser;
 before(async () => void (browser = await launchBrowser()));
 after(() => browser?.close());
 
 test("the web page follows a leader change, and reports a missing leader or agent", async (t) => {
-  const start = async (node: string, ...args: string[]) => {
-    const config = { autopilot: { server_stabilization_time: "100ms", cleanup_dead_servers: false } };
-    // The role "client" gives it a data directory instead of -dev.
-    const agent = await startPageAgent({ node, role: "client", config, args: ["-server", "-ui", ...args] });
-    t.after(() => agent.stop());
-    return { ...agent, node, kill: () => process.kill(agent.pid as number, "SIGKILL") };
-  };
-  const first = await start("s1", "-bootstrap-expect=1");
-  const others = await Promise.all(
-    ["s2", "s3"].map((node) => start(node, `-retry-join=127.0.0.1:${first.ports["serf-lan"]}`)),
-  );
-  const leading = await eventually("three voters", async () => {
-    const { Servers = [] } = JSON.parse(await send(first, "GET", "operator/raft/configuration").catch(() => "{}")) as {
-      Servers?: { Node: string; Voter: boolean; Leader: boolean }[];
-    };
-    return Servers.filter(({ Voter }) => Voter).length === 3 && Servers.find(({ Leader }) => Leader)?.Node;
-  });
-  const [leader = first, watched = first, third = first] = [first, ...others].sort(
-    (a, b) => +(b.node === leading) - +(a.node === leading),
-  );
+  const [leader, watched, third] = await startThreeServers(t);
   const write = (value: string) =>
     eventually("a write", () => send(watched, "PUT", "kv/color", value).catch(() => null));
   await write("blue");

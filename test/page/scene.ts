@@ -1,5 +1,6 @@
 // A made-up datacenter in trouble, on real agents: a server, a client agent, and another one that has been killed.
 import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
 import { buildPage } from "../../scripts/page.ts";
 import { eventually } from "../support/eventually.ts";
 import {
@@ -43,6 +44,28 @@ export async function startPageAgent(options: AgentProcessOptions = {}): Promise
     ...options,
     config: { ...CALM, ...options.config },
   });
+}
+
+/** The leader comes first. They stop with the test. */
+export async function startThreeServers(t: TestContext) {
+  const start = async (node: string, ...args: string[]) => {
+    const config = { autopilot: { server_stabilization_time: "100ms", cleanup_dead_servers: false } };
+    // The role "client" gives it a data directory instead of -dev.
+    const agent = await startPageAgent({ node, role: "client", config, args: ["-server", "-ui", ...args] });
+    t.after(() => agent.stop());
+    return { ...agent, node, kill: () => process.kill(agent.pid as number, "SIGKILL") };
+  };
+  const first = await start("s1", "-bootstrap-expect=1");
+  const others = await Promise.all(
+    ["s2", "s3"].map((node) => start(node, `-retry-join=127.0.0.1:${first.ports["serf-lan"]}`)),
+  );
+  const leading = await eventually("three voters", async () => {
+    const { Servers = [] } = JSON.parse(await send(first, "GET", "operator/raft/configuration").catch(() => "{}")) as {
+      Servers?: { Node: string; Voter: boolean; Leader: boolean }[];
+    };
+    return Servers.filter(({ Voter }) => Voter).length === 3 && Servers.find(({ Leader }) => Leader)?.Node;
+  });
+  return [first, ...others].sort((a, b) => +(b.node === leading) - +(a.node === leading));
 }
 
 /** Registers instances of each service on nodes without agents. */

@@ -138,7 +138,7 @@ task("find who holds a lock", 1, async () => {
   await onCall.sees(/jobs\/nightly\/leader.*worker-1 on server-1/, "tr");
 });
 task("find what has changed", 0, () =>
-  onCall.sees(/app-17 stopped answering.*web-3 went from passing to critical.*- "max": 128\+ "max": 32/, ".side"),
+  onCall.sees(/app-17 stopped answering.*web-3 fails the check “[^”]+”.*- "max": 128\+ "max": 32/, ".side"),
 );
 task("copy a DNS name", 1, async () => {
   await onCall.click("button", "web.service.consul");

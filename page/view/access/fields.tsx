@@ -69,7 +69,7 @@ const Tick = ({ isOn, set, children }: { isOn?: boolean; set(isOn: boolean): voi
 
 const Name = ({ of }: { of: FieldProps }) => <Text of={of} field="Name" label="Name" required />;
 const Description = ({ of }: { of: FieldProps }) => <Text of={of} field="Description" label="Description" />;
-const DURATION_HINT = "For example 30m or 24h. Empty means never.";
+const DURATION_HINT = "For example 30m, 24h or 7d. Empty means never.";
 
 const Token = (of: FieldProps) => (
   <>

@@ -1,7 +1,8 @@
 // The list of one kind of ACL record.
 import { readList } from "../../data/access.ts";
 import { go, href, parameter } from "../../data/place.ts";
-import { canWrite, may, useRead, whyReadOnly } from "../../data/reads.ts";
+import { useRead } from "../../data/reads.ts";
+import { canWrite, may, whyReadOnly } from "../../data/rights.ts";
 import { type AclRecord, idOf, titleOf } from "../../model/acl-records.ts";
 import { bindingOf, grantsOf, type Kind, NOUNS, pluralOf } from "../../model/acl-words.ts";
 import { textFilter } from "../../model/search.ts";

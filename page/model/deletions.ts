@@ -1,0 +1,37 @@
+// Finds the keys that were last deleted together, in a folder's history.
+import { type JournalRow, timeOf } from "../../src/causes/changes.ts";
+
+/** A large folder goes in several writes, and a script may delete one key at a time. */
+const PAUSE_MS_MAX = 10_000;
+
+export interface Deletion {
+  readonly keys: Set<string>;
+  /** Its first write. */
+  readonly first: JournalRow;
+  /** False if older rows may belong to it. */
+  readonly isWhole: boolean;
+}
+
+/** A key that is given a TTL leaves the history too. */
+export const isDeletion = ({ Kind, After, ExpiresAt }: JournalRow): boolean => Kind === "kv" && !After && !ExpiresAt;
+
+export function lastDeletion(newestFirst: readonly JournalRow[]): Deletion | null {
+  const keys = new Set<string>();
+  let first: JournalRow | undefined;
+  for (const row of newestFirst) {
+    // Before a write of one of its keys, that key had another value or none.
+    if (first && (keys.has(row.Key) || timeOf(first) - timeOf(row) > PAUSE_MS_MAX))
+      return { keys, first, isWhole: true };
+    if (!isDeletion(row)) continue;
+    keys.add(row.Key);
+    first = row;
+  }
+  return first ? { keys, first, isWhole: false } : null;
+}
+
+/** The deleted keys that have not come back. */
+export function missingOf({ keys }: Deletion, present: readonly string[]): Set<string> {
+  const missing = new Set(keys);
+  for (const key of present) missing.delete(key);
+  return missing;
+}
