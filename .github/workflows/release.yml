@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - run: node scripts/release-notes.ts "$GITHUB_REF_NAME" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" >notes.md
       - uses: actions/upload-artifact@v4
         with:
@@ -40,7 +40,7 @@ jobs:
           - { files: executable, runner: ubuntu-24.04 }
           - { files: executable, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    container: node:24-bookworm
+    container: node:26-bookworm
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
@@ -90,7 +90,7 @@ jobs:
     steps:
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/download-artifact@v4
         with:
           pattern: files-package-*

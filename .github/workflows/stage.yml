@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     # The tests need Debian's packages: Ubuntu's Chromium is a snap.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # Some tests mount small disks and make network namespaces.
       options: --privileged --init
     timeout-minutes: ${{ inputs.minutes }}

@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       # This comes first, while the clone is fresh. PowerShell goes on after a failure, so each command is a step.
       - run: npm run agent -- new worker ../my-datacenter
       - run: npm install

@@ -11,9 +11,11 @@ export async function addCompressionStreams(): Promise<void> {
   Object.assign(globalThis, { CompressionStream: classOf(packers), DecompressionStream: classOf(unpackers) });
 }
 
-const classOf = (formats: Record<CompressionFormat, () => Transform>): unknown =>
+type Format = Exclude<CompressionFormat, "brotli">;
+
+const classOf = (formats: Record<Format, () => Transform>): unknown =>
   class extends TransformStream<Uint8Array, Uint8Array> {
-    constructor(format: CompressionFormat) {
+    constructor(format: Format) {
       super(through(formats[format]()));
     }
   };

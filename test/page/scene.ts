@@ -47,7 +47,7 @@ export async function startPageAgent(options: AgentProcessOptions = {}): Promise
 }
 
 /** The leader comes first. They stop with the test. */
-export async function startThreeServers(t: TestContext) {
+export async function startThreeServers(t: TestContext): Promise<(Omit<AgentProcess, "kill"> & { kill(): void })[]> {
   const start = async (node: string, ...args: string[]) => {
     const config = { autopilot: { server_stabilization_time: "100ms", cleanup_dead_servers: false } };
     // The role "client" gives it a data directory instead of -dev.

@@ -8,5 +8,5 @@ frameworkTest("a magic link works once, and limits hold against 50 callers at on
   `hono@${HONO[4]}`,
   "unstorage@1.17.6",
   "typescript@6.0.3",
-  "@types/node@24.19.2",
+  "@types/node@26.6.13",
 ]);

@@ -6,6 +6,6 @@ frameworkTest("the manual's app for Next.js reloads, builds, starts and stops", 
   "react@19.3.1",
   "react-dom@19.3.1",
   "@types/react@19.3.4",
-  "@types/node@24.19.2",
+  "@types/node@26.6.13",
   "typescript@6.0.3",
 ]);

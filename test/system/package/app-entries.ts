@@ -99,7 +99,7 @@ const TOOLING = [
   "react@19.3.1",
   "react-dom@19.3.1",
   "@types/react@19.3.4",
-  "@types/node@24.19.2",
+  "@types/node@26.6.13",
   "typescript@6.0.3",
 ];
 

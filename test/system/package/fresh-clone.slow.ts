@@ -29,7 +29,7 @@ describe("a fresh clone", () => {
     if (runtime === "bun") return { bun: realpathSync(join(root, "node_modules/.bin/bun")) };
     if (runtime === "deno") return { deno: join(root, "node_modules/deno/deno") };
     const others = { npm: which("npm"), sh: which("sh") };
-    if (runtime === "node 24") return { ...others, node: realpathSync(join(root, "node_modules/.bin/node")) };
+    if (runtime === "node 26") return { ...others, node: realpathSync(join(root, "node_modules/.bin/node")) };
     const [node] = await oldRuntime("node", { "node 20": "20.19.0", "node 22.18": "22.18.0" }[runtime]);
     return { ...others, node };
   }
@@ -52,7 +52,7 @@ describe("a fresh clone", () => {
     ["deno", "deno task agent"],
     ["node 20", "npm run agent"],
     ["node 22.18", "npm run agent"],
-    ["node 24", "npm run agent"],
+    ["node 26", "npm run agent"],
   ];
   for (const [runtime, command] of ways)
     test(`on ${runtime}, \`${command}\` starts twice, keeps a key, serves the page and fits its size limit`, async (t) => {
@@ -85,8 +85,8 @@ describe("a fresh clone", () => {
       assert.equal(await succeed(["git", "status", "--porcelain"], clone), "");
     });
 
-  test("on node 24, `npm ci --omit=dev && node agent.ts` installs nothing more", async () => {
-    const { clone, words } = await machineWith("node 24");
+  test("on node 26, `npm ci --omit=dev && node agent.ts` installs nothing more", async () => {
+    const { clone, words } = await machineWith("node 26");
     await succeed(words("npm ci --omit=dev --prefer-offline"), clone);
     const agent = await startAgentProcess(words("node agent.ts"));
     try {

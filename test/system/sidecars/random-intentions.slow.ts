@@ -99,9 +99,11 @@ function matches(
 async function compare(site: Site, policy: string, seeds: readonly number[]): Promise<Map<string, number>> {
   await site.write(speaks("api", "http"));
   // One service has both kinds of listener, so each set of intentions tests both.
+  const httpPort = await site.serve(httpApp("api"));
+  const tcpPort = await site.serve(tcpApp("hello"));
   const [overHttp, overTcp] = await Promise.all([
-    site.sidecar({ Name: "api", Port: await site.serve(httpApp("api")) }),
-    site.sidecar({ Name: "api", ID: "raw", Port: await site.serve(tcpApp("hello")) }, { Config: { protocol: "tcp" } }),
+    site.sidecar({ Name: "api", Port: httpPort }),
+    site.sidecar({ Name: "api", ID: "raw", Port: tcpPort }, { Config: { protocol: "tcp" } }),
   ]);
   const probes = ["probe-0", "probe-1"];
   const leaves = new Map(

@@ -103,8 +103,9 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
       });
       return site.sidecar({ Name, Port }, proxy, token.SecretID);
     };
+    const dbPort = await site.serve(tcpApp("db"));
     [db, api] = await Promise.all([
-      start("db", await site.serve(tcpApp("db"))),
+      start("db", dbPort),
       start("api", apiPort, apiProxy),
       start("greeter", greeterPort),
     ]);

@@ -102,12 +102,13 @@ async function setUpByInit({ s1, s2, replica, c1, c2, b1 }: Machines, start: (ma
   await s1.untilNodes(token, ["s1"]);
   const forServers = await s1.invite(token, "-server", "-uses=2");
   const forClients = await s1.invite(token, "-uses=2");
+  const forSecondary = await s1.invite(token, "-server", "-datacenter=dc2");
   await Promise.all([
     init(s2, forServers),
     init(replica, forServers, "-read-replica"),
     init(c1, forClients),
     init(c2, forClients),
-    init(b1, await s1.invite(token, "-server", "-datacenter=dc2")),
+    init(b1, forSecondary),
   ]);
   return token;
 }

@@ -17,6 +17,6 @@ await Promise.allSettled([
   once(socket, "data"),
   createClient({ address, token: "secret" }).kv.put("client", "1"),
   discovery.fetch("/service/a"),
-  (await openStorage(`${address}/storage`)).get("a"),
+  openStorage(`${address}/storage`).then((storage) => storage.get("a")),
 ]);
 process.exit(0);
