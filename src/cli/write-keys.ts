@@ -30,6 +30,8 @@ const ODD_KEY = /^$|^[/ ]| $|\/\/|(?:^|\/)\.\.?(?:\/|$)|[\p{Cc}\p{Cs}]/u;
 export const bytesOf = (keys: readonly NewKey[]): number =>
   keys.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 
+type Send = (bytes: number, request: (signal: AbortSignal) => Promise<unknown>) => Promise<unknown>;
+
 /** One run over a list of keys. */
 export class KeyWriter {
   /** How many keys were left out because their time had passed. */
@@ -42,6 +44,7 @@ export class KeyWriter {
   /** The entries of requests whose outcome is unknown, until they are written again. */
   readonly #inDoubt = new Set<NewKey>();
   #written = 0;
+  #failed: NewKey | undefined;
   #batchKeys = BATCH_KEYS;
 
   constructor(call: Invocation, client: Client, keys: readonly NewKey[]) {
@@ -51,14 +54,21 @@ export class KeyWriter {
     this.#last = new Map(keys.map((entry) => [entry.key, entry]));
   }
 
-  /** Prints each key once it is written. @throws at the first key that fails */
-  async run(transfer: Transfer): Promise<void> {
+  /** Prints each key once it is written. @throws at the first key that fails, or once `stop` aborts */
+  async run(transfer: Transfer, stop: AbortSignal): Promise<void> {
+    const send: Send = (bytes, request) =>
+      transfer
+        .send(bytes, (signal) => request(AbortSignal.any([signal, stop])))
+        .catch((error: unknown) => {
+          throw stop.aborted ? new CliError(`Interrupted${MAY_HAVE_HAPPENED}`) : error;
+        });
     for (let at = 0; at < this.#keys.length;) {
+      if (stop.aborted) throw new CliError("Interrupted.");
       const batch = this.#batchAt(at);
       const nowMs = this.#call.io.wall();
       const live = batch.filter(({ expiresAt }) => expiresAt - nowMs >= TTL_MS_MIN);
-      if (live.length === 1) await this.#put(transfer, live[0]!, nowMs);
-      else if (live.length > 1 && !(await this.#transact(transfer, live, nowMs))) continue;
+      if (live.length === 1) await this.#put(send, live[0]!, nowMs);
+      else if (live.length > 1 && !(await this.#transact(send, live, nowMs))) continue;
       for (const entry of live) {
         this.#inDoubt.delete(entry);
         this.#call.printRow(`Imported: ${entry.key}`);
@@ -69,10 +79,11 @@ export class KeyWriter {
     }
   }
 
-  /** What a failed run has left in the store, or null if that is nothing. */
+  /** What a failed run has left in the store, and which key was refused. Null if there is nothing to say. */
   get outcome(): string | null {
-    if (this.#written + this.#inDoubt.size === 0) return null;
-    const stopped = `Stopped after importing ${this.#written} of ${this.#keys.length} keys.`;
+    const where = this.#failed ? `, at ${JSON.stringify(this.#failed.key)}` : "";
+    if (this.#written + this.#inDoubt.size === 0 && (where === "" || this.#keys.length === 1)) return null;
+    const stopped = `Stopped after importing ${this.#written} of ${this.#keys.length} keys${where}.`;
     const names = Array.from(this.#inDoubt, ({ key }) => JSON.stringify(key));
     if (names.length === 0) return `${stopped} The others were not written.`;
     const which = names.length === 1 ? names[0] : `${names.length} more, from ${names[0]} to ${names.at(-1)},`;
@@ -91,31 +102,32 @@ export class KeyWriter {
     return end < 0 ? next : next.slice(0, Math.max(1, end));
   }
 
-  async #put(transfer: Transfer, entry: NewKey, nowMs: number): Promise<void> {
+  async #put(send: Send, entry: NewKey, nowMs: number): Promise<void> {
     const { key, flags, value, expiresAt } = entry;
     const options = { flags, ...(expiresAt < Infinity && { ttlMs: expiresAt - nowMs }) };
     try {
-      await transfer.send(bytesOf([entry]), (signal) => this.#client.kv.put(key, value, { ...options, signal }));
+      await send(bytesOf([entry]), (signal) => this.#client.kv.put(key, value, { ...options, signal }));
     } catch (error) {
       if (mayHaveHappened(error)) this.#inDoubt.add(entry);
+      else if (error instanceof ClientError && error.status > 0) this.#failed = entry;
       throw error;
     }
   }
 
   /** Returns false unless all are known to be written. Later batches are then smaller. */
-  async #transact(transfer: Transfer, batch: readonly NewKey[], nowMs: number): Promise<boolean> {
-    const send = async (signal: AbortSignal): Promise<void> => {
+  async #transact(send: Send, batch: readonly NewKey[], nowMs: number): Promise<boolean> {
+    const request = async (signal: AbortSignal): Promise<void> => {
       const operations = batch.map((entry) => operationOf(entry, nowMs));
       const { ok, results } = await this.#client.txn(operations, { signal });
       if (!ok) throw new ClientError(409, "");
       if (results.length !== batch.length) throw new Error("the reply does not confirm every key");
     };
     try {
-      await transfer.send(bytesOf(batch), send);
+      await send(bytesOf(batch), request);
       return true;
     } catch (error) {
       if (mayHaveHappened(error)) for (const entry of batch) this.#inDoubt.add(entry);
-      // The transfer has stalled, and its user has waited long enough.
+      // The transfer has stalled or was interrupted, and its user has waited long enough.
       if (error instanceof CliError) throw error;
       this.#batchKeys = error instanceof ClientError && error.status === 413 ? batch.length >> 1 : 1;
       return false;

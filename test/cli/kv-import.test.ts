@@ -66,7 +66,10 @@ test("a denied key stops the import there, and the keys before it are written", 
     return isTxn(asked) ? { status: 409, body: { Errors: [{ OpIndex: 6, What }] } } : { status: 403, body: What };
   });
   assert.deepEqual([code, out], [1, printed([...(await stored(agent))])]);
-  assert.match(err, /^Stopped after importing 70 of 100 keys\. The others were not written\.\n.*Permission denied/);
+  assert.match(
+    err,
+    /^Stopped after importing 70 of 100 keys, at "[^"]+"\. The others were not written\.\n.*Permission denied/,
+  );
 });
 
 test("keys whose reply was lost are named, and not reported as imported", async () => {
@@ -80,4 +83,18 @@ test("keys whose reply was lost are named, and not reported as imported", async 
   assert.deepEqual([code, out], [1, printed(entries(66).map(({ key }) => key))]);
   assert.match(err, /^Stopped after importing 66 of 200 keys\. 62 more, from "k\/166" to "k\/227", may have been/);
   assert.equal((await stored(agent)).length, 66 + 62);
+});
+
+test("an interrupted import says what it has written, without waiting for the reply", async () => {
+  let io;
+  const hang = () => {
+    io.signal("SIGINT");
+    return new Promise(() => {});
+  };
+  const { code, err } = await run(["kv", "import", JSON.stringify(entries(100))], hang, (own) => (io = own));
+  assert.equal(code, 1);
+  assert.match(
+    err,
+    /^Stopped after importing 0 of 100 keys\. 64 more, from "k\/100" to "k\/163", may have.*\n.*Interrupted/,
+  );
 });

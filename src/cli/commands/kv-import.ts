@@ -59,10 +59,12 @@ and other unknown fields cause a warning.
       .sort((a, b) => Number(a.expiresAt < Infinity) - Number(b.expiresAt < Infinity));
     const writer = new KeyWriter(call, client, ordered);
     const transfer = new Transfer(call.io, client.transport, "Importing", bytesOf(ordered));
-    await during(transfer, () => writer.run(transfer)).catch((error: ClientError) => {
-      if (writer.outcome !== null) call.warn(writer.outcome);
-      explainNoTtls(error);
-    });
+    await during(transfer, () => call.interruptible((stop) => writer.run(transfer, stop))).catch(
+      (error: ClientError) => {
+        if (writer.outcome !== null) call.warn(writer.outcome);
+        explainNoTtls(error);
+      },
+    );
     const { expired } = writer;
     if (expired > 0) call.warn(`Left out ${expired} expired ${expired === 1 ? "key" : "keys"}.`);
     warnOfIgnored(call, entries);
