@@ -176,3 +176,10 @@ test("a flood in many folders names real ones, and one without a folder is descr
     await agent.stop();
   }
 });
+
+test("doctor names the folder of a few large keys that are rewritten all the time", async () => {
+  const agent = await startTestAgent(small);
+  await flood(agent, 120, 30_000, (step) => `tf/${step % 2}`);
+  assert.deepEqual(await crowded(agent), ["tf/"]);
+  await agent.stop();
+});

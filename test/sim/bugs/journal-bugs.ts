@@ -47,8 +47,8 @@ export const JOURNAL_BUGS: readonly Bug[] = [
     "forget-waits-for-files",
     "forgotten values are shown until their files are rewritten",
     "features/history/journal/reader.ts",
-    "isHidden(head, hidden) ? withoutValues(entry) : entry",
-    "entry",
+    "if (isHidden(head, hidden)) entry = withoutValues(entry);",
+    "",
   ),
   bug(
     "journal-believes-clock",

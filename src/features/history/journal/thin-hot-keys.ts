@@ -117,7 +117,9 @@ export class Thinner {
         for (const group of this.#groups(window, losses)) await this.#rewrite(group, losses);
       this.#examined = window.at(-1)!.segment.to.index;
       this.#warn(hot);
-      if (large.length > 0) await this.crowded.note(large);
+      // The large values of hot keys take room from the others too, and are often the cause.
+      const lost = window.flatMap(({ blocks }) => blocks.flat().filter((head) => isLarge(head) && hot.has(idOf(head))));
+      if (large.length + lost.length > 0) await this.crowded.note([...large, ...lost]);
     }
     // A restart forgets these starts, but must join the remains around them. Table storage has no snapshots.
     const mark = Math.min(this.#examined, ...(tables === undefined ? this.#starts : []));
