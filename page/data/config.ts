@@ -3,6 +3,7 @@ import type { RouteHealth } from "../../src/types/route-health.ts";
 import { entryBody, isSameEntry } from "../model/config.ts";
 import { isJson } from "../model/json.ts";
 import { agent, api, get, inTime } from "./agent.ts";
+import { Conflict } from "./conflict.ts";
 import { notify } from "./notices.ts";
 import { datacenter } from "./place.ts";
 import { useRead, writes } from "./reads.ts";
@@ -30,9 +31,6 @@ export function useIsPrimary(): boolean | undefined {
     );
   return useRead("primary", read, null, 60_000).value;
 }
-
-/** Someone else has changed the entry since it was read. */
-export class Conflict extends Error {}
 
 const changed = (name: string): Conflict => new Conflict(`${name} was changed by someone else. Nothing was written.`);
 

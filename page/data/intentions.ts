@@ -17,7 +17,8 @@ import {
   withSource,
 } from "../model/intentions.ts";
 import { get, isRefusal } from "./agent.ts";
-import { Conflict, readEntry, writeEntry } from "./config.ts";
+import { readEntry, writeEntry } from "./config.ts";
+import { Conflict } from "./conflict.ts";
 import { notify } from "./notices.ts";
 import { writes } from "./reads.ts";
 

@@ -1,9 +1,9 @@
 // Writes keys. Every write is a compare-and-set, and can be undone by another one.
 import { ClientError } from "../../src/client/transport.ts";
 import { fullCodeOf } from "../../src/types/error.ts";
-import { batchesOf, type KeyEdit, reverseOf, ttlRefusal } from "../model/key-writes.ts";
-import { isRefusal, messageOf, statusOf } from "./agent.ts";
-import { Conflict } from "./config.ts";
+import { batchesOf, deadlineAfter, type KeyEdit, reverseOf, ttlRefusal } from "../model/key-writes.ts";
+import { isRefusal, messageOf, serverMs, statusOf } from "./agent.ts";
+import { Conflict } from "./conflict.ts";
 import { recountAfter } from "./key-counts.ts";
 import { commit, Refused, stepsOf } from "./key-transactions.ts";
 import { expiredText, undoOf } from "./key-undo.ts";
@@ -13,6 +13,7 @@ import { notify, progress } from "./notices.ts";
 export async function writeKeys(done: string, edits: readonly KeyEdit[]): Promise<void> {
   const reverse: KeyEdit[] = [];
   let sent: KeyEdit[] = [];
+  let sentMs = 0;
   let expired = 0;
   const offerUndo = (text: string): void => notify(text, undoOf(text, reverse.toReversed()), expiredText(expired));
   try {
@@ -21,6 +22,7 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[]): Promis
       const steps = stepsOf(batch);
       expired += batch.length - steps.length;
       sent = steps.map(({ edit }) => edit);
+      sentMs = serverMs();
       const written = await commit(steps);
       for (const edit of sent) reverse.push(reverseOf(edit, written.get(edit.key)));
     }
@@ -33,7 +35,7 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[]): Promis
     if (!isCertain) {
       outcome = "The write may have been made. Check before you try again.";
       // Only this tab may still have the old values, and an undo passes over what was not written.
-      reverse.push(...sent.map((edit) => reverseOf(edit, undefined)));
+      reverse.push(...sent.map((edit) => reverseOf(edit, { ExpiresAt: deadlineAfter(edit, sentMs) })));
       offerUndo(`Not confirmed: ${done}`);
     } else if (reverse.length > 0) offerUndo(part);
     const Failure = error instanceof Refused && error.isConflict ? Conflict : Error;

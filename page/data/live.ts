@@ -4,6 +4,7 @@ import { useLayoutEffect } from "preact/hooks";
 import { agent } from "./agent.ts";
 import { isSeen } from "./connection.ts";
 import type { Feed, FeedState } from "./feed.ts";
+import { grants } from "./rights.ts";
 import { stream } from "./stream.ts";
 
 const users = new Map<Feed<unknown>, number>();
@@ -56,10 +57,14 @@ function keepStreaming(feeds: Feed<unknown>[]): void {
 
 /** Makes a feed follow another watch. */
 export function retarget(feed: Feed<unknown>, of: string): void {
-  open?.stop.abort();
-  open = undefined;
   feed.source.of = of;
   feed.id = "";
+  reopen();
+}
+
+function reopen(): void {
+  open?.stop.abort();
+  open = undefined;
   schedule();
 }
 
@@ -78,6 +83,7 @@ function keepPolling(polled: Feed<unknown>[]): void {
 }
 
 export function keepLive(): void {
+  grants.subscribe(reopen);
   effect(() => {
     void [agent.value, isSeen.value];
     schedule();

@@ -1,7 +1,7 @@
 // Starts and ends maintenance. The API has no compare-and-set for it, so each write first reads the check.
 import { type CheckRow, statusOfCheck } from "../../src/causes/catalog.ts";
 import { get, put } from "./agent.ts";
-import { Conflict } from "./config.ts";
+import { Conflict } from "./conflict.ts";
 import { notify } from "./notices.ts";
 
 /** A node, or an instance on it. */

@@ -2,9 +2,9 @@
 import { computed, type Signal, signal } from "@preact/signals";
 import { entry } from "../../src/causes/catalog.ts";
 import { agent, get, isRefusal, post, rereadAgent, statusOf } from "./agent.ts";
-import { lostSince } from "./connection.ts";
+import { isSeen, lostSince } from "./connection.ts";
 import { onlyLooks } from "./place.ts";
-import { isOnline, RETRY_READ_MS, useRead } from "./reads.ts";
+import { isOnline, RETRY_READ_MS, useRead, writes } from "./reads.ts";
 
 interface Question {
   readonly Resource: string;
@@ -15,6 +15,7 @@ interface Question {
 type Answer = Signal<boolean | undefined>;
 
 const QUESTIONS_MAX = 64;
+const ASK_AGAIN_MS = 30_000;
 const answers = new Map<string, { answer: Answer; askedIn?: number }>();
 const waiting: { question: Question; answer: Answer }[] = [];
 const round = signal(0);
@@ -22,8 +23,13 @@ const round = signal(0);
 /** Asks again about the permissions that the page shows. The old answers stand until then. */
 export const doubtRights = (): void => void (round.value = round.peek() + 1);
 
-/** An agent that returns may have other settings, such as ACLs. */
+/** Counts the permissions that were denied, and then given. What was refused is then read again. */
+export const grants = signal(0);
+
+/** Policies change unannounced, and an agent that returns may have other settings, such as ACLs. */
 export function followRights(): void {
+  setInterval(() => isSeen.value && !agent.value?.Sleeps && doubtRights(), ASK_AGAIN_MS);
+  isSeen.subscribe((seen) => void (seen && doubtRights()));
   let wasLost = false;
   lostSince.subscribe((since) => {
     if (wasLost && since === null) rereadAgent().then(doubtRights, doubtRights);
@@ -84,7 +90,9 @@ async function askRights(): Promise<void> {
     const batch = waiting.splice(0, QUESTIONS_MAX);
     try {
       const allowed = await authorize(batch.map(({ question }) => question));
+      const isGranted = batch.some(({ answer }, at) => answer.value === false && allowed[at]);
       for (const [at, { answer }] of batch.entries()) answer.value = allowed[at];
+      if (isGranted) for (const count of [grants, writes]) count.value++;
     } catch {
       waiting.push(...batch);
       return void setTimeout(askRights, RETRY_READ_MS);

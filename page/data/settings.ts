@@ -36,13 +36,20 @@ export const shortcuts = setting("shortcuts");
 
 /** It begins each stored token, so a sign-out also reaches a tab that was not there to hear of it. */
 const lastSignOut = recall("signed-out");
-if (!recall("token").startsWith(lastSignOut)) remember("token", "");
+if (!recall("token").startsWith(lastSignOut)) for (const name of ["token", "draft"]) remember(name, "");
 export const token = recall("token").slice(lastSignOut.length);
+
+/** Set by an editor. It gives the text from which the editor can start again after a sign-in. */
+export const beforeSignIn: { draft?: () => string } = {};
 
 /** Signs in, or out if the token is empty. Reloading ensures that nothing read with the old token stays. */
 export function switchToken(next: string, stay = false): void {
   remember("token", next && recall("signed-out") + next, stay ? "localStorage" : "sessionStorage");
   if (next === "") remember("signed-out", `${Date.now()} `);
+  else if (hasDraft.value && beforeSignIn.draft) {
+    remember("draft", beforeSignIn.draft(), "sessionStorage");
+    hasDraft.value = false;
+  }
   location.reload();
 }
 

@@ -123,10 +123,10 @@ const RECENT_MS = 3_600_000;
 export function followDatacenter(): void {
   for (const feed of [catalogFeed, sinceFeed, journalFeed]) use(feed, 1);
   followRoutes();
-  // ACLs filter lists silently, so what vanishes may only have been hidden.
+  // ACLs filter lists silently, so what comes or goes may mean that the token has changed.
   let size = 0;
   stored.subscribe(({ services, nodes }) => {
-    if (services.size + nodes.size < size) doubtRights();
+    if (services.size + nodes.size !== size && size > 0) doubtRights();
     size = services.size + nodes.size;
   });
   // Read further back if a recent problem is older than the first rows, to find what changed before it.

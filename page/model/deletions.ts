@@ -15,18 +15,24 @@ export interface Deletion {
 /** A key that is given a TTL leaves the history too. */
 export const isDeletion = ({ Kind, After, ExpiresAt }: JournalRow): boolean => Kind === "kv" && !After && !ExpiresAt;
 
+/** A single key, such as a lock that came and went, counts only if these rows have no larger deletion. */
 export function lastDeletion(newestFirst: readonly JournalRow[]): Deletion | null {
-  const keys = new Set<string>();
+  let single: Deletion | null = null;
+  let keys = new Set<string>();
   let first: JournalRow | undefined;
   for (const row of newestFirst) {
     // Before a write of one of its keys, that key had another value or none.
-    if (first && (keys.has(row.Key) || timeOf(first) - timeOf(row) > PAUSE_MS_MAX))
-      return { keys, first, isWhole: true };
+    if (first && (keys.has(row.Key) || timeOf(first) - timeOf(row) > PAUSE_MS_MAX)) {
+      if (keys.size > 1) return { keys, first, isWhole: true };
+      single ??= { keys, first, isWhole: true };
+      keys = new Set();
+      first = undefined;
+    }
     if (!isDeletion(row)) continue;
     keys.add(row.Key);
     first = row;
   }
-  return first ? { keys, first, isWhole: false } : null;
+  return first && (keys.size > 1 || !single) ? { keys, first, isWhole: false } : single;
 }
 
 /** The deleted keys that have not come back. */

@@ -64,8 +64,14 @@ export function operationsOf(edit: KeyEdit, nowMs: number): KeyOperation[] {
   throw new Error(`The earlier deadline of ${Key} has passed, so the key would be lost.`);
 }
 
-/** The edit that undoes one. `written` is what the server answered, if it did. */
-export const reverseOf = ({ key, before, after }: KeyEdit, written: KeyEntry | undefined): KeyEdit => ({
+/** The deadline that an edit gives its key, for when no reply says so. */
+export function deadlineAfter({ before, after }: KeyEdit, nowMs: number): string | undefined {
+  if (after?.ttlMs !== undefined) return new Date(nowMs + after.ttlMs).toISOString();
+  return after?.ExpiresAt === undefined ? before?.ExpiresAt : (after.ExpiresAt ?? undefined);
+}
+
+/** The edit that undoes one. `written` is what is known of the result. */
+export const reverseOf = ({ key, before, after }: KeyEdit, written: Partial<KeyEntry> | undefined): KeyEdit => ({
   key,
   before: after && {
     Key: key,

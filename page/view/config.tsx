@@ -120,7 +120,7 @@ function EntryView({ name }: { name: string }) {
   const [, Kind = "", Name] = /^(.+?)\/(.*)$/s.exec(name) ?? [];
   const current = {
     text: entryText(known ?? (Kind === "mesh" ? { Kind } : { Kind, Name })),
-    index: state.value?.ModifyIndex ?? 0,
+    index: (state.isLoaded ? state.value : known)?.ModifyIndex ?? 0,
   };
   const isWritable = isPrimary && mayWriteEntry(name);
   const isSplitter = Kind === "service-splitter";
@@ -161,22 +161,23 @@ function EntryView({ name }: { name: string }) {
           </>
         )}
       </Head>
-      {!state.isLoaded ? (
-        <Missing of={state} what={name} rule={readRule("service", Name)} />
-      ) : isEditing ? (
+      {!state.isLoaded && <Missing of={state} what={name} rule={readRule("service", Name)} />}
+      {isEditing && (state.isLoaded || hasDraft.value) ? (
         <Editor name={name} current={current} save={(text, base) => saveEntry(name, text, base)} />
       ) : (
-        <>
-          <Gone what="This entry was deleted" ms={goneMs} />
-          {known ? (
-            <Secret name="" text={current.text}>
-              <Viewer text={current.text} />
-            </Secret>
-          ) : (
-            <Empty>There is no such entry.</Empty>
-          )}
-          <OwnChanges path={pathOf(name)} version={state.value?.ModifyIndex} />
-        </>
+        state.isLoaded && (
+          <>
+            <Gone what="This entry was deleted" ms={goneMs} />
+            {known ? (
+              <Secret name="" text={current.text}>
+                <Viewer text={current.text} />
+              </Secret>
+            ) : (
+              <Empty>There is no such entry.</Empty>
+            )}
+            <OwnChanges path={pathOf(name)} version={state.value?.ModifyIndex} />
+          </>
+        )
       )}
     </>
   );

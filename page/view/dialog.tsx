@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../data/agent.ts";
-import { Conflict } from "../data/config.ts";
+import { Conflict } from "../data/conflict.ts";
 import { notifyError, progress } from "../data/notices.ts";
 
 export const dialog = signal<ComponentChildren>(null);

@@ -1,9 +1,11 @@
 // Shows and edits the text of a key or a configuration entry.
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { parseJson, stringifyJson } from "../../src/client/json.ts";
 import { messageOf } from "../data/agent.ts";
 import { hasDraft, href, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
+import { beforeSignIn, recall, remember } from "../data/settings.ts";
 import { journal } from "../data/store.ts";
 import { bothOf, changedLines, diffLines, firstChangedLine, mergeLines, type MergePart } from "../model/diff.ts";
 import { expectsJson, formatJson, jsonFault, scalarWarning } from "../model/json.ts";
@@ -48,9 +50,17 @@ interface Props<V> {
   whyGone?: string;
 }
 
+/** The draft that was open during a sign-in, which reloads the page. */
+function takeKept<V>(name: string): { base: V; draft: string } | null {
+  const kept = parseJson(recall("draft") || "null") as { name: string; base: V; draft: string } | null;
+  remember("draft", "");
+  return kept?.name === name ? kept : null;
+}
+
 export function Editor<V extends Version>({ name, current, save, more, whyGone = "Someone deleted this" }: Props<V>) {
-  const [base, setBase] = useState(current);
-  const [draft, setDraft] = useState(current.text);
+  const [kept] = useState(() => takeKept<V>(name));
+  const [base, setBase] = useState(kept?.base ?? current);
+  const [draft, setDraft] = useState(kept?.draft ?? current.text);
   const [stage, setStage] = useState<"editing" | "warned" | "saving">("editing");
   const [error, setError] = useState("");
   const field = useRef<HTMLTextAreaElement>(null);
@@ -75,10 +85,14 @@ export function Editor<V extends Version>({ name, current, save, more, whyGone =
     if (isBehind && current.index !== 0 && !current.isBinary && (!isChanged || current.text === base.text))
       rebase(isChanged ? draft : current.text);
     hasDraft.value = hasChanges;
+    beforeSignIn.draft = () => stringifyJson({ name, base, draft });
   });
   useLayoutEffect(() => {
     field.current?.focus();
-    return () => void (hasDraft.value = false);
+    return () => {
+      hasDraft.value = false;
+      beforeSignIn.draft = undefined;
+    };
   }, []);
 
   const { view } = place.value;

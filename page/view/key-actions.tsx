@@ -64,7 +64,7 @@ export function KeyActions({ name, shown }: { name: string; shown?: KeyEntry }) 
     const locks = entries.filter((each) => each.Session).length;
     const run = () => writeKeys(`Deleted ${what}`, entries.map(deletion)).then(() => go(href("kv", parentOf(name))));
     if (!asksFirst) return run();
-    const text = `You can undo this for ten minutes, in this tab.${locks > 0 ? ` Undo does not bring back locks, and this deletes ${count(locks, "locked key")}.` : ""}`;
+    const text = `You can undo this for ten minutes, until you reload or close this tab.${locks > 0 ? ` Undo does not bring back locks, and this deletes ${count(locks, "locked key")}.` : ""}`;
     ask({ title: `Delete ${what}`, text, verb: `Delete ${count(entries.length, "key")}`, run });
   };
   return (

@@ -240,11 +240,12 @@ function Preview({ of }: { of: KeyEntry | undefined }) {
 function KeyView({ name, names }: { name: string; names: Names }) {
   const state = useEntries(name);
   const stored = state.rows.get(name);
-  const { known, goneMs } = useLastKnown(stored, () => [["key", name]]);
+  const { known, goneMs, hidden } = useLastKnown(stored, () => [["key", name]]);
   const hasExpired = goneMs !== undefined && leftMs(known, serverMs(goneMs)) < CLOCK_ERROR_MS;
   // A key that can no longer be read has not been deleted.
-  const edited = state.isLoaded ? stored : known;
-  const text = useMemo(() => textOf(known?.Value ?? null), [known]);
+  const edited = state.isLoaded && goneMs !== undefined ? undefined : (known ?? hidden);
+  const text = useMemo(() => textOf((known ?? hidden)?.Value ?? null), [known, hidden]);
+  const mayRead = may("read", "key", name);
   const canEdit = text !== null && may("write", "key", name) === true;
   const isEditing = place.value.query.has("edit") && (hasDraft.value || canEdit);
   // Consul's links to folders may lack the final slash.
@@ -292,6 +293,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
         </p>
       )}
       {!state.isLoaded && <Missing of={state} what={name} rule={readRule("key", name)} />}
+      {isEditing && state.isLoaded && hidden && <Denied what={name} rule={readRule("key", name)} />}
       {isEditing && (state.isLoaded || hasDraft.peek()) ? (
         <KeyEditor name={name} text={text} stored={edited} known={known} hasExpired={hasExpired} />
       ) : (
@@ -308,12 +310,12 @@ function KeyView({ name, names }: { name: string; names: Names }) {
                 )}
                 <Viewer text={text ?? hexOf(known.Value)} />
               </Secret>
-            ) : may("read", "key", name) === false ? (
+            ) : mayRead === false ? (
               <Denied what={name} rule={readRule("key", name)} />
             ) : (
               <Empty>There is no such key.</Empty>
             )}
-            {may("read", "key", name) && <KeyHistory name={name} stored={stored} expires={!!known?.ExpiresAt} />}
+            {mayRead && <KeyHistory name={name} stored={stored} expires={!!known?.ExpiresAt} />}
             <OwnChanges path={pathOf(name)} version={stored?.ModifyIndex} />
           </>
         )

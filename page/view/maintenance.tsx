@@ -52,7 +52,7 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
       title: `Put ${name} into maintenance`,
       text:
         (instance
-          ? `It keeps running${onNode(node)}, but gets no traffic.`
+          ? `It keeps running${isUrl ? "" : onNode(node)}, but gets no traffic.`
           : "Its instances keep running, but get no traffic.") +
         ((agent.value?.ACLs || token) && !isObject(node) && !isUrl
           ? ` The agent on ${node} receives your token, and keeps it until maintenance ends.`

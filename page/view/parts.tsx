@@ -161,15 +161,18 @@ export function Chip({ term, amount, children }: { term: string; amount: number 
   );
 }
 
-/** Keeps the last known value after it disappears, and notes when that happened. What ACLs now hide is dropped. */
-export function useLastKnown<T>(value: T | undefined, needs: (known: T) => Readable[]): { known?: T; goneMs?: number } {
+/** Keeps the last known value after it disappears, and notes when that happened. What ACLs now hide is `hidden`. */
+export function useLastKnown<T>(
+  value: T | undefined,
+  needs: (known: T) => Readable[],
+): { known?: T; goneMs?: number; hidden?: T } {
   const last = useRef<{ known?: T; goneMs?: number }>({});
   if (value !== undefined) last.current = { known: value };
   else if (last.current.known !== undefined) last.current.goneMs ??= Date.now();
   const { known, goneMs } = last.current;
   const { value: isReadable } = useRead(`${goneMs}`, () => stillReads(goneMs ? needs(known!) : []), null, 60_000);
   if (goneMs === undefined || isReadable) return last.current;
-  return isReadable === undefined ? { known } : {};
+  return isReadable === undefined ? { known } : { hidden: known };
 }
 
 export const Gone = ({ what, ms }: { what: string; ms: number | undefined }) =>

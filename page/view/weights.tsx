@@ -1,6 +1,7 @@
 // Edits a service-splitter by its weights.
 import { useState } from "preact/hooks";
-import { type ConfigEntry, Conflict, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
+import { type ConfigEntry, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
+import { Conflict } from "../data/conflict.ts";
 import { canWrite } from "../data/rights.ts";
 import { entryText } from "../model/config.ts";
 import { type Split, splitTitle, weightsFault, withWeight } from "../model/splits.ts";

@@ -249,3 +249,25 @@ test("web UI: a token's lifetime may be in days, and a mistyped one gets advice"
   );
   assert.equal(Math.round((Date.parse(ExpirationTime) - Date.parse(CreateTime)) / 3_600_000), 168);
 });
+
+test("web UI: a draft outlasts a lost right and a sign-in, and a view recovers with its right", async () => {
+  await put("kv/notes", "old", secured);
+  const rules = 'key "notes" { policy = "write" }';
+  await using visitor = await signedIn("kv/notes?edit", rules);
+  await visitor.page.fill("textarea", "new");
+  await visitor.setRules('key "other" { policy = "read" }');
+  await visitor.sees("Your token is not allowed to read notes");
+  assert.doesNotMatch(await mainOf(visitor), /deleted/);
+  await visitor.signIn(ROOT_TOKEN);
+  await visitor.click("button", "Save 1 line");
+  await visitor.sees("new", "pre[role=region]");
+
+  await using reader = await signedIn("kv/notes", 'key "other" { policy = "read" }');
+  await reader.page.clock.install();
+  await reader.page.reload();
+  await reader.sees("Your token is not allowed to read notes");
+  await reader.setRules(rules);
+  await reader.page.clock.runFor(30_000);
+  await reader.sees("new", "pre[role=region]");
+  await reader.sees("Edit", ".head");
+});

@@ -185,6 +185,18 @@ test("web UI: Undo outlasts lost requests and replies, and keeps a key's TTL", a
   await visitor.page.unrouteAll();
   await undo(visitor, "Not confirmed");
   await holds(agent, "lossy/code", "1234");
+
+  await fail(true);
+  await visitor.goTo("kv/lossy/code");
+  await visitor.click("button", "Move…");
+  await visitor.page.getByLabel("New name").fill("lossy/moved");
+  await visitor.click("button", "Move key");
+  await visitor.sees("The write may have been made", "dialog");
+  await visitor.click("button", "Cancel");
+  await visitor.page.unrouteAll();
+  await undo(visitor, "Not confirmed: Moved");
+  await visitor.sees("Undone: Not confirmed: Moved");
+  await holds(agent, "lossy/moved", "");
 });
 
 test("web UI: the Undo of a move keeps the copy of a key whose old name is taken", async () => {
@@ -212,6 +224,9 @@ test("web UI: a folder that anybody has deleted is restored as a whole, beside w
   await holds(agent, "gone/155", "value 155");
   await holds(agent, "gone/7", "the app's");
   await send(agent, "DELETE", "kv/gone/?recurse");
+  await send(agent, "PUT", "kv/gone/lock");
+  await send(agent, "DELETE", "kv/gone/lock");
+  await colleague.page.reload();
   await colleague.click("button", "Restore 156 keys");
   await holds(agent, "gone/7", "the app's");
 });
