@@ -21,8 +21,8 @@ export function renderTemplate<Q extends Template>(query: Q, name: string): Q {
   const groups = groupsOf(query.Template.Regexp, name);
   let chars = 0;
   const put = (text: string): string =>
-    text.replaceAll(VARIABLE, (_all, expression: string, end: string) => {
-      if (end === "") throw new OperationalError("refused", `Bad format '${text}': a variable lacks its "}"`);
+    text.replaceAll(VARIABLE, (all, expression: string, end: string) => {
+      if (end === "") return all;
       const variable = expression.trim();
       const value = valueOf(variable, name, query.Name, groups);
       if (value === null)

@@ -81,7 +81,10 @@ test("keys whose reply was lost are named, and not reported as imported", async 
     return requests === 2 ? { status: 504 } : reply;
   });
   assert.deepEqual([code, out], [1, printed(entries(66).map(({ key }) => key))]);
-  assert.match(err, /^Stopped after importing 66 of 200 keys\. 62 more, from "k\/166" to "k\/227", may have been/);
+  assert.match(
+    err,
+    /^Stopped after importing 66 of 200 keys, at "k\/166"\. 62 more, from "k\/166" to "k\/227", may have been/,
+  );
   assert.equal((await stored(agent)).length, 66 + 62);
 });
 

@@ -161,6 +161,8 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   "snapshot decode": [1, 1],
   "snapshot inspect": [1, 1],
   "snapshot restore": [1, 1],
+  "secrets create": [1, 1],
+  "secrets save": [1, 1],
   "snapshot save": [1, 1],
   plan: [1, 1],
   apply: [1, 1],

@@ -279,6 +279,7 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "recovery-file.status",
     "rotation.step",
     "rotation.survey",
+    "setup.admit-server",
     "setup.share-replication-token",
     "virtual-ip.ensure",
     "virtual-ip.get",

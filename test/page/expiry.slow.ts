@@ -186,7 +186,8 @@ test("web page: a refused TTL is explained, and writes nothing", async () => {
     [400, 'Failed to parse body: json: unknown field "TTL"', /Keys cannot expire here.*Nothing was written\./],
     [503, older, /s2 runs an older version: upgrade it\. Nothing was written\./],
   ] as const) {
-    await visitor.page.route("**/v1/txn*", (route) => route.fulfill({ status, body }), { times: 1 });
+    const headers = status === 503 ? { "X-Proconsul-Error": "refused/not-yet-usable" } : {};
+    await visitor.page.route("**/v1/txn*", (route) => route.fulfill({ status, body, headers }), { times: 1 });
     await visitor.click("button", "Save 1 line");
     await visitor.sees(words, "[role=alert]");
   }

@@ -136,13 +136,12 @@ test("a template fills in every string of Service", async () => {
 test("a template with a mistyped variable in any string is refused, and the stored one goes on working", async () => {
   const stored = { Name: "all-", Template: { Type: "name_prefix_match" }, Service: { Service: "${name.suffix}" } };
   const { ID } = (await agent.fetch("POST", "/v1/query", stored)).json();
-  for (const text of ["${name.ful}", "${name.full"])
-    for (const [field, value] of Object.entries(everyString(text))) {
-      const reply = await agent.fetch("PUT", `/v1/query/${ID}`, {
-        ...stored,
-        Service: { Service: "web", [field]: value },
-      });
-      assert.match(reply.text, /Bad format '\$\{name\.ful/, field);
-    }
+  for (const [field, value] of Object.entries(everyString("${name.ful}"))) {
+    const reply = await agent.fetch("PUT", `/v1/query/${ID}`, {
+      ...stored,
+      Service: { Service: "web", [field]: value },
+    });
+    assert.match(reply.text, /Bad format '\$\{name\.ful/, field);
+  }
   assert.equal((await agent.fetch("GET", "/v1/query/all-web/execute")).json().Nodes.length, 3);
 });

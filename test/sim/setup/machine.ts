@@ -139,6 +139,7 @@ export class Machine {
     return {
       hostname: agent.name,
       interfaces: null,
+      serversOf: async () => ({ found: [], failures: [] }),
       absolute: (path) => path,
       makeDir: async () => {},
       // No simulated machine is rebuilt, so an interrupted `init` has left no Raft data.
