@@ -1,5 +1,6 @@
 // Keeps requests for this machine away from the environment's HTTP proxy, which would read their token. The `fetch` of
 // Bun and Deno sends them there, and so does Node's with NODE_USE_ENV_PROXY. HTTPS shows a proxy nothing.
+import { globalDispatcher } from "./dispatcher.ts";
 
 type HttpClient = { close(): void };
 
@@ -10,7 +11,6 @@ const runtime = globalThis as unknown as {
     permissions?: { querySync?(right: { name: string }): { state: string; partial?: boolean } };
     createHttpClient?(options: object): HttpClient;
   };
-  [dispatcher: symbol]: Record<symbol, object> | undefined;
 };
 
 /** Captures the origin of a plain URL on this machine. */
@@ -62,8 +62,8 @@ function directOptions(url: string): object | undefined {
     const client = denoClients.get(origin);
     return client && { client };
   }
-  const shared = runtime[Symbol.for("undici.globalDispatcher.1")];
+  const shared = globalDispatcher();
   if (shared?.constructor.name !== "EnvHttpProxyAgent") return;
   const direct = Object.getOwnPropertySymbols(shared).find(({ description }) => description === "no proxy agent");
-  return direct && { dispatcher: shared[direct] };
+  return direct && { dispatcher: Reflect.get(shared, direct) };
 }

@@ -117,10 +117,10 @@ const history: Trial = {
     const replica = world.addServer(true);
     lab.connect([replica], THINNEST);
     world.start(replica);
-    // The history has each value twice: as written, and as deleted.
+    // The history has each large value once: as deleted.
     await lab.carries(
       replica,
-      1_500_000,
+      750_000,
       async () => {
         await lab.untilCaughtUp();
         await lab.untilWorks(async () =>
