@@ -16,13 +16,14 @@ const CLIENT_YOUNG_BYTES = 16 * MIB;
 const GROWTH = "heap-growing-percent";
 const YOUNG_GROWTH = "semi-space-growth-factor";
 const COUNTS_BUFFERS = "external-memory-accounted-in-global-limit";
+const BUFFER_GROWTH = "external-memory-max-growing-factor";
 const YOUNG_BUFFERS = "scavenger-max-new-space-capacity-mb";
 
 /** V8 prints an error for a flag that it does not know, so each version is tried: those of Node 22, 24 and 26. */
 const KNOWN: ReadonlyMap<string, readonly string[]> = new Map([
   ["12.4", [GROWTH, YOUNG_GROWTH]],
   ["13.6", [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS, YOUNG_BUFFERS]],
-  ["14.6", [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS]],
+  ["14.6", [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS, BUFFER_GROWTH]],
 ]);
 
 /** In bytes. */
@@ -53,8 +54,11 @@ export function collectorFlags(
   const youngBytes = isServer ? Math.max(roomBytes, objects) / 2 : Math.min(roomBytes, CLIENT_YOUNG_BYTES);
   const busyPercent = isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : CLIENT_PERCENT;
   const isSmall = roomBytes < memoryShare({}, "garbage");
+  const growthPercent = isSmall && sinceFullMs > CALM_MS ? STEP_PERCENT : busyPercent;
   return {
-    [GROWTH]: isSmall && sinceFullMs > CALM_MS ? STEP_PERCENT : busyPercent,
+    [GROWTH]: growthPercent,
+    // Otherwise buffers get at most 30%.
+    [BUFFER_GROWTH]: 1 + growthPercent / 100,
     // Its limit is fixed at the start, but its growth can be stopped.
     [YOUNG_GROWTH]: young >= youngBytes ? 1 : 2,
     // Values may far exceed the heap's limit. If they counted then, V8 would collect all the time.

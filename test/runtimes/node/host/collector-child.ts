@@ -16,7 +16,7 @@ new PerformanceObserver((list) => {
 const live: unknown[] = [];
 for (let round = 0; round < 6_000; round++) {
   if (liveMiB) live[round % (4 * +liveMiB)] = new Uint8Array(256 * 1024);
-  else live[round % 200] = Array.from({ length: 1_000 }, (_, at) => ({ at }));
+  else live[round % 400] = Array.from({ length: 1_000 }, (_, at) => ({ at }));
   await setImmediate();
 }
 console.log(JSON.stringify({ full, youngMiB }));

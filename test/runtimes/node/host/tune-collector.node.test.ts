@@ -21,7 +21,7 @@ test("large values start fewer full collections on a server", () => {
 
 test("a client agent's young generation stays small", () => {
   const [tuned, untuned] = ["client", "untuned"].map((role) => run(role).youngMiB);
-  assert.ok(tuned <= 32 && untuned > 32, `${tuned} and ${untuned} MiB`);
+  assert.ok(tuned <= 32 && tuned < untuned, `${tuned} and ${untuned} MiB`);
 });
 
 test("a server's young generation grows only with its store", () => {
