@@ -43,7 +43,7 @@ export const loadCommand = (dist: string, name: string): typeof CommandScript.ma
 
 function ifPossible<T>(load: () => T | null): T | null {
   try {
-    return lacksPermissions() ? null : load();
+    return lacksPermissions() || rejectsCaches() ? null : load();
   } catch {
     // The runtime is old, or may not read the script. The modules work without either.
     return null;
@@ -54,6 +54,14 @@ function ifPossible<T>(load: () => T | null): T | null {
 const lacksPermissions = (): boolean =>
   typeof Deno !== "undefined" &&
   ["read", "write", "env", "sys"].some((name) => Deno.permissions.querySync({ name }).state !== "granted");
+
+/** Deno 2.9.10 rejects even the code that it has just compiled. Its own cache of modules still works. */
+function rejectsCaches(): boolean {
+  if (typeof Deno === "undefined") return false;
+  const { Script } = process.getBuiltinModule("node:vm");
+  const cachedData = new Script("0", { filename: "first" }).createCachedData();
+  return new Script("0", { filename: "second", cachedData }).cachedDataRejected === true;
+}
 
 /** `save` writes what has been compiled until its call. It is null if there is no cache, or its entry is good. */
 function runScript<T>(

@@ -11,6 +11,7 @@ import { buildIfStale } from "../../support/built.ts";
 import { root } from "../../support/suites.ts";
 import { runtimeCommand } from "../../system/conformance/agent-process.ts";
 import { runProgram } from "../../system/package/built-package.ts";
+import { takesCaches } from "./takes-caches.ts";
 
 const CLI = join(root, "dist/cli.js");
 const VALID = { code: 0, out: "infra is valid: 1 record.\n", err: "" };
@@ -47,6 +48,7 @@ for (const runtime of ["node", "deno"] as const)
     assert.equal((await validate("missing")).code, 1);
     assert.deepEqual(entriesIn(dir), []);
     assert.deepEqual(await validate("infra"), VALID);
+    if (!takesCaches(runtime)) return assert.deepEqual(entriesIn(dir), []);
     const [entry] = entriesIn(dir) as [string];
     fs.utimesSync(entry, 0, 0);
     assert.deepEqual(await validate("infra"), VALID);

@@ -9,6 +9,7 @@ import { checkSize } from "../../support/sizes.ts";
 import { root } from "../../support/suites.ts";
 import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../system/conformance/agent-process.ts";
 import { runProgram } from "../../system/package/built-package.ts";
+import { takesCaches } from "./takes-caches.ts";
 
 const CLI = join(root, "dist/cli.js");
 
@@ -36,6 +37,7 @@ for (const runtime of RUNTIMES)
   test(`on ${runtime}, a second start uses the cache, and a damaged one is replaced`, async (t) => {
     const dir = newFolder(t);
     await runOnce(runtimeCommand(runtime), dir);
+    if (!takesCaches(runtime)) return assert.deepEqual(fs.readdirSync(dir), []);
     const [largest] = fs
       .readdirSync(dir, { recursive: true, encoding: "utf8" })
       .map((name) => join(dir, name))
