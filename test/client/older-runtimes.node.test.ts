@@ -3,7 +3,7 @@
 
 export {};
 
-/** Language features and globals that are in Node 24 but not in Node 20. */
+/** Language features and globals that are in Node 26 but not in Node 20. */
 const LATER: readonly [owner: object, names: readonly string[]][] = [
   // Node 20 has this one, but the edge runtime of Next.js does not.
   [AbortSignal, ["any"]],
@@ -42,7 +42,12 @@ const LATER: readonly [owner: object, names: readonly string[]][] = [
     ],
   ],
 ];
+const withResolvers = Reflect.get(Promise, "withResolvers");
 for (const [owner, names] of LATER) for (const name of names) Reflect.deleteProperty(owner, name);
+// Node's own `fetch` needs this one.
+Object.defineProperty(Promise, "withResolvers", {
+  get: () => (new Error().stack!.split("\n")[2]!.includes("node:internal") ? withResolvers : undefined),
+});
 // Older revivers do not receive a number's source text.
 const { parse } = JSON;
 JSON.parse = (text, reviver) =>

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { createClient, longPolls, text } from "../../../src/client/index.ts";
-import { FakeClock, settle } from "../fake-clock.ts";
+import { FakeClock, settle, until } from "../fake-clock.ts";
 
 const ADDRESS = "http://agent.test:8500";
 const SILENT = `TimeoutError: no answer within 5000 ms from ${ADDRESS}`;
@@ -116,7 +116,7 @@ test("a second caller joins a long first read, and starts no other", async (t) =
   await trickle(reply.slice(0, 40), 7);
   const second = outcomeOf(replica.ready());
   await trickle(reply.slice(40), 2, { ends: true, at: 0 });
-  await settle(20);
+  await until(() => second() !== undefined);
   assert.deepEqual([first(), second(), bodies.length], ["one", "one", 1]);
 });
 
