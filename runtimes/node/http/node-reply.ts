@@ -30,11 +30,12 @@ export function write(reply: Reply, message: IncomingMessage, response: ServerRe
   const isKept = response.shouldKeepAlive && (whole !== undefined || message.httpVersion !== "1.0");
   response.writeHead(reply.status, isKept ? [...headers, "Connection", "keep-alive"] : headers);
   if (whole !== undefined) {
+    // A string must name its encoding, because on Bun the socket's default is that of the head.
     // Ending the last response closes the connection, so drain the request first.
     if (isUnread && !response.shouldKeepAlive) {
-      if (whole !== null) response.write(whole);
+      if (whole !== null) response.write(whole, "utf8");
       message.once("close", () => response.end());
-    } else response.end(whole === null ? undefined : whole);
+    } else response.end(whole ?? undefined, "utf8");
     return;
   }
   // Send the headers now. `flushHeaders` would encode them as UTF-8, turning each non-ASCII byte into two.
