@@ -109,7 +109,13 @@ export class Thinner {
       const window = await this.#nextWindow(chain().filter((segment) => (spared -= bytesOf(segment)) < 0));
       if (window.length === 0) break;
       const hot = hotRecords(window, segmentBytes(this.#host));
-      const large = this.#crowding(window, hot, bytesMax);
+      const allLarge = window.flatMap(({ blocks }) => blocks.flat().filter(isLarge));
+      const isHot = (head: PlacedHead): boolean => hot.has(idOf(head));
+      const large = this.#crowding(
+        window,
+        allLarge.filter((head) => !isHot(head)),
+        bytesMax,
+      );
       const losses = { hot, large: new Set(large) };
       // Each snapshot leaves a file, even if only expiring keys were written since the last.
       const isSparse = 2 * window.filter(({ bytes }) => bytes === 0).length > window.length;
@@ -117,20 +123,19 @@ export class Thinner {
         for (const group of this.#groups(window, losses)) await this.#rewrite(group, losses);
       this.#examined = window.at(-1)!.segment.to.index;
       this.#warn(hot);
-      // The large values of hot keys take room from the others too, and are often the cause.
-      const lost = window.flatMap(({ blocks }) => blocks.flat().filter((head) => isLarge(head) && hot.has(idOf(head))));
-      if (large.length + lost.length > 0) await this.crowded.note([...large, ...lost]);
+      // Hot keys are thinned instead, but their large values are often the cause.
+      const lost = [...large, ...allLarge.filter(isHot)];
+      if (lost.length > 0) await this.crowded.note(lost);
     }
     // A restart forgets these starts, but must join the remains around them. Table storage has no snapshots.
     const mark = Math.min(this.#examined, ...(tables === undefined ? this.#starts : []));
     if (this.#examined !== before) await blobs.write(EXAMINED, utf8(String(mark))).catch(() => {});
   }
 
-  /** The large rows that take more than the window's share of the journal. Those of hot keys are thinned instead. */
-  #crowding(window: readonly Opened[], hot: Losses["hot"], bytesMax: number): PlacedHead[] {
+  /** Those of the large rows that take more than the window's share of the journal. */
+  #crowding(window: readonly Opened[], rows: readonly PlacedHead[], bytesMax: number): PlacedHead[] {
     const spanMs = Math.max(0, window.at(-1)!.segment.to.atMs - window[0]!.segment.from.atMs);
     const share = segmentBytes(this.#host) + bytesMax * Math.min(1, spanMs / this.#host.journal.keepMs);
-    const rows = window.flatMap(({ blocks }) => blocks.flat().filter((head) => isLarge(head) && !hot.has(idOf(head))));
     return crowdingRows(rows, share * LARGE_SHARE);
   }
 
