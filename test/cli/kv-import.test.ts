@@ -68,7 +68,7 @@ test("a denied key stops the import there, and the keys before it are written", 
   assert.deepEqual([code, out], [1, printed([...(await stored(agent))])]);
   assert.match(
     err,
-    /^Stopped after importing 70 of 100 keys, at "[^"]+"\. The others were not written\.\n.*Permission denied/,
+    /^Stopped after importing 70 of 100 keys, at "k\/170"\. The others were not written\.\n.*Permission denied/,
   );
 });
 
