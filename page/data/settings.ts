@@ -34,7 +34,7 @@ export const theme = setting("theme");
 /** "off" or empty. */
 export const shortcuts = setting("shortcuts");
 
-/** It begins each stored token, so a sign-out also reaches a tab that was not there to hear of it. */
+/** Tokens are stored with this prefix, so a sign-out also ends those of tabs that missed its event. */
 const lastSignOut = recall("signed-out");
 if (!recall("token").startsWith(lastSignOut)) for (const name of ["token", "draft"]) remember(name, "");
 export const token = recall("token").slice(lastSignOut.length);

@@ -30,7 +30,7 @@ export function write(reply: Reply, message: IncomingMessage, response: ServerRe
   const isKept = response.shouldKeepAlive && (whole !== undefined || message.httpVersion !== "1.0");
   response.writeHead(reply.status, isKept ? [...headers, "Connection", "keep-alive"] : headers);
   if (whole !== undefined) {
-    // A string must name its encoding, because on Bun the socket's default is that of the head.
+    // The encoding is given, because server.ts makes Latin-1 the socket's default on Bun.
     // Ending the last response closes the connection, so drain the request first.
     if (isUnread && !response.shouldKeepAlive) {
       if (whole !== null) response.write(whole, "utf8");
