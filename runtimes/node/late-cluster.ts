@@ -46,7 +46,7 @@ export class LateCluster {
       await timers.sleep(PAUSE_MS);
       const address = (await answering(agent)).find((each) => !known.includes(each));
       if (agent.lan.size > 1 || agent.members(true).length > 1) return false;
-      if (address === undefined || server.isVirgin) continue;
+      if (address === undefined || !server.hasRaftState) continue;
       if (this.#hasData) {
         const advice = 'To join a cluster there, save its data, for example with "kv export", and restart it';
         log.warn(`an agent now answers at retry_join, but this -dev server has taken writes. ${advice}`, { address });

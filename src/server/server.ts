@@ -200,9 +200,9 @@ export class Server implements LocalServer {
     return this.leading && (this.alone || this.readable);
   }
 
-  /** True if nothing is stored here and no group has made contact. */
-  get isVirgin(): boolean {
-    return this.#consensus?.isVirgin ?? true;
+  /** False if nothing is stored here and no group has made contact. */
+  get hasRaftState(): boolean {
+    return this.#consensus?.hasRaftState ?? false;
   }
 
   /** True once the stored data is loaded. */
@@ -258,7 +258,7 @@ export class Server implements LocalServer {
       leadership: this.#leadership,
       failed: (error) => this.#fail(error),
     });
-    this.#consensus.start(this.isVirgin ? this.#options.bootstrap() : null, this.store.isResumable);
+    this.#consensus.start(this.hasRaftState ? null : this.#options.bootstrap(), this.store.isResumable);
     for (const part of this.parts) part.started?.();
   }
 

@@ -265,7 +265,7 @@ test("bootstrap-expect forms one group in any start order, and admits a later se
 test("a server that is partitioned during bootstrap joins when it reconnects", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 1 });
   try {
-    const empty = (): Node[] => cluster.nodes.filter((node) => node.server.isVirgin);
+    const empty = (): Node[] => cluster.nodes.filter((node) => !node.server.hasRaftState);
     await cluster.until(() => empty().length === 1, "two have begun");
     const late = empty() as [Node];
     cluster.cut(late);
@@ -287,7 +287,7 @@ for (const isWiped of [false, true]) {
   test(`a server that restarts and misses the bootstrap ${what}`, async () => {
     const cluster = await Cluster.startByJoin(3, { seed: 4 });
     try {
-      const empty = (): Node[] => cluster.nodes.filter((node) => node.server.isVirgin);
+      const empty = (): Node[] => cluster.nodes.filter((node) => !node.server.hasRaftState);
       await cluster.until(() => empty().length === 1, "two have begun");
       const [late] = empty() as [Node];
       const rest = others(cluster, late);

@@ -165,13 +165,13 @@ export class BootstrapDirectory {
     void this.#change(answers);
     // A lone server needs no timer: `memberChanged` restarts polling.
     if (peers().length > 0)
-      this.#timer = timers.after(server.isVirgin ? FORMING_MS : FORMED_MS, () => void this.#round());
+      this.#timer = timers.after(server.hasRaftState ? FORMED_MS : FORMING_MS, () => void this.#round());
   }
 
   #description(): Hello {
     const { server, expect, address, founders } = this.#options;
     const { raft } = server;
-    const state = server.isVirgin ? "empty" : raft.lastIndex === 1 && raft.term <= 1 ? "begun" : "working";
+    const state = !server.hasRaftState ? "empty" : raft.lastIndex === 1 && raft.term <= 1 ? "begun" : "working";
     const member = this.#options.self();
     return {
       member,
@@ -227,7 +227,7 @@ export class BootstrapDirectory {
     const { server, founders, log } = this.#options;
     try {
       if (server.raft.stableIndex > 0) await founders.forget();
-      if (!server.isVirgin || this.#stopped) return;
+      if (server.hasRaftState || this.#stopped) return;
       const prospect = this.#prospect();
       await founders.add(prospect.candidates.map(({ id }) => id).filter((id) => id !== prospect.ownId));
       const pledge = mayPledge ? nextPledge(prospect) : null;
@@ -241,9 +241,9 @@ export class BootstrapDirectory {
   /** Logs what an empty server waits for, whenever that has changed. */
   #explainLater(): void {
     const { server, timers, log } = this.#options;
-    if (!server.isVirgin) return;
+    if (server.hasRaftState) return;
     this.#waitingTimer = timers.after(WAITING_MS, () => {
-      if (!server.isVirgin || this.#saidLost) return;
+      if (server.hasRaftState || this.#saidLost) return;
       const why = this.#saidEmptied === "" ? whyWaiting(this.#prospect()) : "";
       if (why !== "" && why !== this.#saidWaiting) log("info", why);
       this.#saidWaiting = why;
@@ -305,14 +305,14 @@ export class BootstrapDirectory {
 
   /** True while the group counts on a log that this server no longer has. */
   get hasLostLog(): boolean {
-    return this.#saidLost && this.#options.server.isVirgin;
+    return this.#saidLost && !this.#options.server.hasRaftState;
   }
 
   /** Logs an error if this server lost its data. A server is never promoted to voter with an empty log. */
   #sayIfLost({ state, configuration, first, address }: Hello): void {
     const { server, self, founders, log } = this.#options;
     const { id } = self();
-    if (this.#saidLost || state !== "working" || !server.isVirgin) return;
+    if (this.#saidLost || state !== "working" || server.hasRaftState) return;
     // A server that joined later does not know the first configuration, so a founder must tell.
     const mayBeYounger = first === null ? founders.pledge.length > 0 : this.#isYounger(first);
     if (!isVoter(configuration, id) || mayBeYounger) return;
@@ -375,7 +375,7 @@ export class BootstrapDirectory {
   ): Promise<void> {
     const { server, founders, cluster, log } = this.#options;
     await founders.keep({ first, proposal });
-    if (this.#stopped || !server.isVirgin) return;
+    if (this.#stopped || server.hasRaftState) return;
     log("info", message, fields);
     server.bootstrap(cluster.founding(first, proposal, first.cluster !== undefined));
   }

@@ -50,7 +50,7 @@ export function devFounding({ config, timers, server, members, forming, log }: D
   };
   const wait = (): void => void (timer = timers.after(SEARCH_MS, decide));
   const decide = (): void => {
-    if (!server.isVirgin) return;
+    if (server.hasRaftState) return;
     if (forming.hasPledged) return wait();
     const member = members().find(goesFirst)?.name;
     if (member !== undefined) {
@@ -63,7 +63,7 @@ export function devFounding({ config, timers, server, members, forming, log }: D
   };
   return {
     started() {
-      if (!server.isVirgin) return;
+      if (server.hasRaftState) return;
       log("info", "this -dev server looks for a cluster at the addresses of retry_join");
       wait();
     },

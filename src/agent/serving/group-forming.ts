@@ -113,7 +113,7 @@ export class GroupForming implements ServerPart {
   /** Starts a cluster of this server alone, unless it has a log. */
   foundAlone(): void {
     const { server, config } = this.#options;
-    if (server.isVirgin) server.bootstrap(this.#first(groupOfOne(config)));
+    if (!server.hasRaftState) server.bootstrap(this.#first(groupOfOne(config)));
   }
 
   /** Gives an ID to a first configuration on which no servers have pledged. Several must all arrive at the same. */
@@ -133,7 +133,7 @@ export class GroupForming implements ServerPart {
   started(): void {
     const { first, proposal } = this.#founders;
     // A founder whose file is lost still knows the ID that was agreed.
-    if (first !== null && this.cluster.value === "" && !this.#options.server.isVirgin) this.cluster.adopt(proposal);
+    if (first !== null && this.cluster.value === "" && this.#options.server.hasRaftState) this.cluster.adopt(proposal);
     this.cluster.groupChanged();
     this.directory.start();
     // Until the others are up, a DNS name in `retry_join` may resolve to this server only.

@@ -42,7 +42,7 @@ export class ServerCluster implements RaftCluster {
   }
 
   get id(): string {
-    return this.#options.server.isVirgin ? NO_LOG : this.value;
+    return this.#options.server.hasRaftState ? this.value : NO_LOG;
   }
 
   get isInLog(): boolean {
@@ -63,7 +63,7 @@ export class ServerCluster implements RaftCluster {
       name: config.nodeName,
       // No agent's ID equals this one, so those that had adopted a fenced server give it up.
       cluster: server.fence === null ? this.value : `fenced ${this.value}`,
-      servers: server.isVirgin ? [] : server.group.servers,
+      servers: server.hasRaftState ? server.group.servers : [],
       isLeading: server.leading,
       hasLeader: server.leader !== null,
       isInLog: this.isInLog,
@@ -90,7 +90,7 @@ export class ServerCluster implements RaftCluster {
   /** Brings the file and the tag up to date with the log. */
   groupChanged(): void {
     const { server, file, platform } = this.#options;
-    if (server.isVirgin) return;
+    if (!server.hasRaftState) return;
     // A group of one has nobody to agree with, so it has an ID before it answers a call.
     const isAlone = server.alone && !this.#isJoining;
     const id = this.value || this.#offered || (isAlone ? uuid(platform.random(16)) : "");
@@ -108,7 +108,7 @@ export class ServerCluster implements RaftCluster {
     const { server, lan } = this.#options;
     if (named === NO_LOG) return true;
     if (this.#isJoining) this.adopt(named ?? "");
-    if (server.isVirgin) return true;
+    if (!server.hasRaftState) return true;
     if (!isOwnCluster(named, this)) return false;
     if (named !== null || this.value === "" || lists(server.group.servers, from.id)) return true;
     return serverWithId(lan.serverMembers, from.id)?.tags[CLUSTER_TAG] === this.value;

@@ -108,14 +108,14 @@ export class Consensus {
       this.#driver.dispatch({ type: "bootstrap", configuration });
   }
 
-  /** True while the log is empty, so the group can still be bootstrapped. */
-  get isVirgin(): boolean {
-    return this.#machine.lastIndex === 0;
+  /** False while the log is empty, so the group can still be bootstrapped. */
+  get hasRaftState(): boolean {
+    return this.#machine.lastIndex !== 0;
   }
 
   /** Sets a new group's first configuration, which must be the same on all servers. Ignored if the log has entries. */
   bootstrap(configuration: Configuration): void {
-    if (this.isVirgin) this.#driver.dispatch({ type: "bootstrap", configuration });
+    if (!this.hasRaftState) this.#driver.dispatch({ type: "bootstrap", configuration });
   }
 
   /** The term and configuration for a snapshot at `index`, which must be applied. */

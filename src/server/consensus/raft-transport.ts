@@ -112,7 +112,7 @@ export class RaftTransport {
     this.#snapshotReceiver = new SnapshotReceiver({
       blobs: platform.blobs,
       timers,
-      isEmpty: () => options.consensus()?.isVirgin ?? true,
+      isEmpty: () => options.consensus()?.hasRaftState !== true,
       decoder: () => {
         receivingSinceMs = platform.now();
         return new SnapshotDecoder();

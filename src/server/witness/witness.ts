@@ -117,7 +117,7 @@ export class Witness {
     this.#dispatcher = new PeerDispatcher({ id: identity.id, datacenter, address: "" }, failed);
     this.#receiver = new SnapshotReceiver({
       blobs: platform.blobs,
-      isEmpty: () => this.#consensus.isVirgin,
+      isEmpty: () => !this.#consensus.hasRaftState,
       decoder: () => new PointDecoder(),
       received: (from, term, point) => {
         this.#received = point;

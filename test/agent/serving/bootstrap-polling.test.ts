@@ -11,7 +11,7 @@ test("a server that appears just as bootstrap polling ends is still polled", asy
   const asked: string[] = [];
   const raft = { lastIndex: 5, term: 2, configuration: { servers: [] } };
   const servers: BootstrapDirectory = new BootstrapDirectory({
-    server: { isVirgin: false, leading: false, raft },
+    server: { hasRaftState: true, leading: false, raft },
     cluster: { value: "" },
     level: { own: {} },
     founders: { pledge: [], first: null },

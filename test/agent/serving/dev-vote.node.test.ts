@@ -102,7 +102,7 @@ async function startAfresh(node: Node): Promise<void> {
 
 test("a server that waits for its peers is not taken over", async (t) => {
   const cluster = await started(t, "real memory", 3);
-  assert.ok(cluster.nodes.every(({ server }) => server.isVirgin));
+  assert.ok(cluster.nodes.every(({ server }) => !server.hasRaftState));
   assert.equal(cluster.nodes[1]!.logs.filter(({ message }) => message.includes("waits for the cluster of")).length, 1);
 });
 
@@ -163,10 +163,10 @@ for (const [mix, wanted] of [
 test("a -dev server that has been counted founds no cluster of its own while it is cut off", async (t) => {
   const cluster = await started(t, "real real memory", 3, 0);
   const dev = cluster.nodes[2]!;
-  await cluster.until(() => !cluster.nodes[0]!.server.isVirgin, "the group begins");
+  await cluster.until(() => cluster.nodes[0]!.server.hasRaftState, "the group begins");
   cluster.cut([dev]);
   await cluster.advance(60_000);
-  assert.ok(dev.server.isVirgin);
+  assert.ok(!dev.server.hasRaftState);
   cluster.heal();
   await cluster.advance(30_000);
   assert.equal(votes(cluster), "true true false");

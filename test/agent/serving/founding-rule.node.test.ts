@@ -85,7 +85,7 @@ for (const [mix, why] of [
     const cluster = machines(t, mix);
     await start(cluster.nodes);
     await cluster.advance(20_000);
-    assert.ok(cluster.nodes.every(({ server }) => server.isVirgin));
+    assert.ok(cluster.nodes.every(({ server }) => !server.hasRaftState));
     const lines = said(cluster.nodes[0]!, /^waiting for/);
     assert.equal(lines.length, 1);
     assert.match(lines[0]!, why);
@@ -95,8 +95,8 @@ for (const [mix, why] of [
 async function untilBegun(cluster: Cluster, count: number): Promise<[Node, Node, Node]> {
   const three = cluster.nodes.slice(0, 3);
   await start(three);
-  await cluster.until(() => three.filter(({ server }) => !server.isVirgin).length === count, "some have begun");
-  return three.sort((a, b) => Number(a.server.isVirgin) - Number(b.server.isVirgin)) as [Node, Node, Node];
+  await cluster.until(() => three.filter(({ server }) => server.hasRaftState).length === count, "some have begun");
+  return three.sort((a, b) => Number(b.server.hasRaftState) - Number(a.server.hasRaftState)) as [Node, Node, Node];
 }
 
 test("a founder that missed the bootstrap founds no second cluster, even after a restart", async (t) => {
@@ -107,7 +107,7 @@ test("a founder that missed the bootstrap founds no second cluster, even after a
   const rest = [late, ...cluster.nodes.slice(3)];
   await start(rest);
   await cluster.until(() => said(late, /^waiting for the return of/).length > 0, "it says why it waits");
-  assert.ok(rest.every(({ server }) => server.isVirgin));
+  assert.ok(rest.every(({ server }) => !server.hasRaftState));
   cluster.heal();
   await untilOne(cluster);
 });
@@ -122,7 +122,7 @@ for (const isRenewed of [false, true])
     await first.restart();
     await cluster.untilLeader();
     await cluster.until(
-      () => !first.server.isVirgin || said(first, /data was lost/).length > 0,
+      () => first.server.hasRaftState || said(first, /data was lost/).length > 0,
       "it joins or says why not",
     );
   });

@@ -150,7 +150,7 @@ test("a group at format 6 admits a held server, which says that its hold came to
   const old = await cluster.join();
   await cluster.advance(30_000);
   assert.deepEqual([late.server.state.level, logged(late, "already use format version 6")], [6, 1]);
-  assert.deepEqual([old.server.isVirgin, logged(leader, "too old for this datacenter")], [true, 1]);
+  assert.deepEqual([old.server.hasRaftState, logged(leader, "too old for this datacenter")], [false, 1]);
 });
 
 test("a leader that cannot write its format still answers reads, and writes it later", async (t) => {

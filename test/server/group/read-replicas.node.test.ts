@@ -59,7 +59,7 @@ test("read replicas do not count towards bootstrap_expect", async (t) => {
   const replicas = cluster.make(3, true);
   for (const node of [...replicas, ...voters.slice(0, 2)]) await node.start(null);
   await cluster.advance(3000);
-  assert.ok(cluster.nodes.every((node) => node.running === null || node.server.isVirgin));
+  assert.ok(cluster.nodes.every((node) => node.running === null || !node.server.hasRaftState));
   await voters[2]!.start(null);
   await cluster.untilGroup(voters, replicas);
 });
@@ -70,8 +70,8 @@ test("a voter that missed the bootstrap can still join after a read replica has 
   const voters = cluster.make(3, false);
   const replicas = cluster.make(1, true);
   for (const node of cluster.nodes) await node.start(null);
-  await cluster.until(() => voters.some(({ server }) => !server.isVirgin), "one has bootstrapped");
-  const late = voters.find(({ server }) => server.isVirgin)!;
+  await cluster.until(() => voters.some(({ server }) => server.hasRaftState), "one has bootstrapped");
+  const late = voters.find(({ server }) => !server.hasRaftState)!;
   await late.crash();
   await cluster.untilGroup(voters, replicas);
   await late.restart();

@@ -81,7 +81,7 @@ class Forming implements Checker {
 export function createFormingSuite(world: World, options: SuiteOptions): Parties {
   const suite = createSuite({ workloads: ["register"], ...options });
   const problem = (): string | null => {
-    const empty = world.servers.filter(({ server }) => server?.isVirgin ?? true);
+    const empty = world.servers.filter(({ server }) => server?.hasRaftState !== true);
     return empty.length === 0 ? null : empty.map(({ name, log }) => `${name} is empty (${log.at(-1)?.message})`).join();
   };
   return {

@@ -242,7 +242,7 @@ export class Alerting implements ServerPart {
     if (this.#unaskedMs === 3 * MINUTE_MS)
       this.#host.log.warn("no alerts are sent", { reason: "the leader has no receivers" });
     // A new server that waits for the others has never had a leader.
-    const isAdrift = server.leader === null && !server.isVirgin;
+    const isAdrift = server.leader === null && server.hasRaftState;
     (this.#unrecorded ??= new Unrecorded(this.#host)).report(isAdrift, this.#storageTrouble);
   }
 

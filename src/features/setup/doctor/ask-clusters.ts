@@ -12,7 +12,7 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
   const { config, lan, role, network } = agent;
   const forming = config.server ? agent.serverRole.forming : null;
   const cluster = network.client.cluster();
-  if (lan.gossip === null || (role.server?.isVirgin ?? cluster === "")) return [];
+  if (lan.gossip === null || !(role.server?.hasRaftState ?? cluster !== "")) return [];
   const known = [
     ...(role.server?.group.servers.filter(({ witness }) => witness !== true) ?? []),
     ...lan.serverMembers.map((member) => (member.status === "left" ? null : serverTags(member))),

@@ -26,12 +26,12 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
   server.aclDuties.foundingManagement = managementToken;
 
   const search = async (): Promise<void> => {
-    for (let said = ""; server.isVirgin && !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {
+    for (let said = ""; !server.hasRaftState && !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {
       directory.mayPledge = false;
       const failures = await callAll(agent);
       directory.mayPledge = failures.length === 0 && managementToken !== "";
       const why = failures.map(({ address, reason }) => `${address} ${reason}`).join();
-      if (why !== said && server.isVirgin && !signal.aborted) explain(agent, failures);
+      if (why !== said && !server.hasRaftState && !signal.aborted) explain(agent, failures);
       said = why;
     }
   };
