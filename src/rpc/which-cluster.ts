@@ -5,13 +5,13 @@ import { readable } from "./envelope.ts";
 import { notCaughtUp, wrongServer } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 
-/** A server replies to this path with its `Affiliation`. */
+/** A server replies to this path with its `ClusterIdentity`. */
 export const CLUSTER_PATH = "/rpc/1/cluster";
 
 const TIMEOUT_MS = 2000;
 
 /** A server, and the cluster that it belongs to. */
-export interface Affiliation extends Peer {
+export interface ClusterIdentity extends Peer {
   readonly name: string;
   /** "" if it has none yet. */
   readonly cluster: string;
@@ -35,19 +35,19 @@ export interface Successor {
 }
 
 /** True if the first server's Raft configuration has the second one's node ID or address. */
-const countsOn = ({ servers }: Affiliation, { id, address }: Peer): boolean =>
+const countsOn = ({ servers }: ClusterIdentity, { id, address }: Peer): boolean =>
   servers.some((each) => each.id === id || each.address === address);
 
 /**
  * Of two servers of different clusters, true if the first is to give up its data: the other counts on it, and it has
  * not got a working cluster that counts on the other in turn.
  */
-export const isStrayFrom = (server: Affiliation, other: Affiliation): boolean =>
+export const isStrayFrom = (server: ClusterIdentity, other: ClusterIdentity): boolean =>
   countsOn(other, server) && (!countsOn(server, other) || (other.hasLeader === true && server.hasLeader !== true));
 
-/** Validates a received `Affiliation`. */
-export function isAffiliation(value: unknown): value is Affiliation {
-  const { id, address, name, cluster, servers } = (value ?? {}) as Partial<Affiliation>;
+/** Validates a received `ClusterIdentity`. */
+export function isClusterIdentity(value: unknown): value is ClusterIdentity {
+  const { id, address, name, cluster, servers } = (value ?? {}) as Partial<ClusterIdentity>;
   const isNamed = [id, address, name, cluster].every((text) => typeof text === "string");
   return (
     isNamed &&
@@ -60,12 +60,12 @@ export function isAffiliation(value: unknown): value is Affiliation {
 export async function askCluster(
   client: Pick<PeerClient, "call">,
   address: string,
-  own: Affiliation | null = null,
-): Promise<Affiliation | "silent"> {
+  own: ClusterIdentity | null = null,
+): Promise<ClusterIdentity | "silent"> {
   try {
     const reply = await client.call({ id: "", address }, CLUSTER_PATH, encode(own), TIMEOUT_MS);
     const said = readable(() => decode(reply));
-    return isAffiliation(said) ? said : "silent";
+    return isClusterIdentity(said) ? said : "silent";
   } catch {
     return "silent";
   }

@@ -4,7 +4,7 @@ import { findServer } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import { isOwnCluster, NO_LOG, type RaftCluster } from "../../rpc/raft-cluster.ts";
 import type { Peer } from "../../rpc/peer-calls.ts";
-import type { Affiliation } from "../../rpc/which-cluster.ts";
+import type { ClusterIdentity } from "../../rpc/which-cluster.ts";
 import type { Server } from "../../server/server.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";
@@ -55,7 +55,7 @@ export class ServerCluster implements RaftCluster {
   }
 
   /** What this server says of itself. */
-  get own(): Affiliation {
+  get own(): ClusterIdentity {
     const { config, server } = this.#options;
     return {
       id: config.nodeId,
@@ -115,7 +115,7 @@ export class ServerCluster implements RaftCluster {
   }
 
   /** A log that has lost its file gets the ID from a server of its group. */
-  heard(other: Affiliation): void {
+  heard(other: ClusterIdentity): void {
     const { own } = this;
     const isFellow = lists(own.servers, other.id) && lists(other.servers, own.id);
     // Nobody lacked the ID when it went into the log, so this log may be from an earlier cluster.
@@ -123,7 +123,7 @@ export class ServerCluster implements RaftCluster {
   }
 
   /** True if that server is known to be in another cluster. */
-  isForeign({ cluster, isInLog }: Affiliation): boolean {
+  isForeign({ cluster, isInLog }: ClusterIdentity): boolean {
     if (cluster === "" || cluster === this.value) return false;
     return this.value !== "" || (isInLog === true && !this.#isJoining);
   }

@@ -3,7 +3,7 @@
 // leader itself, because anybody in the pool can make the claim.
 import type { Timer } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/peer-calls.ts";
-import { type Affiliation, askCluster } from "../../rpc/which-cluster.ts";
+import { type ClusterIdentity, askCluster } from "../../rpc/which-cluster.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { Server } from "../../server/server.ts";
@@ -58,7 +58,7 @@ export class StrayFence implements ServerPart {
   }
 
   /** Called when a server of another cluster says that it counts on this one. */
-  claimedBy(other: Affiliation): void {
+  claimedBy(other: ClusterIdentity): void {
     if (this.addresses.length > 0 || !this.#mayBeStray) return;
     this.#follow(other);
     void this.#round();
@@ -75,7 +75,7 @@ export class StrayFence implements ServerPart {
     return server.alone && server.raft.configurationIndex === 1;
   }
 
-  #follow({ address, servers }: Affiliation): void {
+  #follow({ address, servers }: ClusterIdentity): void {
     const { own } = this.#options.cluster;
     const all = new Set([address, ...servers.map((each) => each.address)]);
     this.#keep([...all].filter((each) => each !== own.address && !each.includes("://")).slice(0, ASKED_MAX));
@@ -93,9 +93,9 @@ export class StrayFence implements ServerPart {
   async #round(): Promise<void> {
     const { client, cluster, timers } = this.#options;
     const { id, address } = cluster.own;
-    const listsThis = ({ servers }: Affiliation): boolean =>
+    const listsThis = ({ servers }: ClusterIdentity): boolean =>
       servers.some((each) => each.voter !== false && (each.id === id || each.address === address));
-    let claim: Affiliation | null = null;
+    let claim: ClusterIdentity | null = null;
     const ask = async (at: string): Promise<void> => {
       const said = await askCluster(client, at);
       if (said === "silent" || !cluster.isForeign(said) || this.#isStopped) return;

@@ -3,7 +3,13 @@
 import { decode, encode } from "../../codec/value.ts";
 import { wrongServer } from "../../rpc/errors.ts";
 import type { Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
-import { type Affiliation, askCluster, CLUSTER_PATH, isAffiliation, isStrayFrom } from "../../rpc/which-cluster.ts";
+import {
+  type ClusterIdentity,
+  askCluster,
+  CLUSTER_PATH,
+  isClusterIdentity,
+  isStrayFrom,
+} from "../../rpc/which-cluster.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { OperationalError } from "../../types/error.ts";
 import { claimedWarning, strayWarning } from "../../types/stray-server.ts";
@@ -55,7 +61,7 @@ export class StrayServers implements ServerPart {
     dispatcher.serve(CLUSTER_PATH, (_from, body) => {
       const asker = decode(body);
       // Client agents may call this too, so a question leads only to a warning, and to questions in turn.
-      if (server.isOpen && isAffiliation(asker) && cluster.isForeign(asker)) this.#report(asker);
+      if (server.isOpen && isClusterIdentity(asker) && cluster.isForeign(asker)) this.#report(asker);
       return encode(cluster.own);
     });
   }
@@ -80,7 +86,7 @@ export class StrayServers implements ServerPart {
   }
 
   /** Takes note of what a server says of itself. Returns false if it belongs to another cluster. */
-  accepts(other: Affiliation): boolean {
+  accepts(other: ClusterIdentity): boolean {
     const { cluster, lan, server } = this.#options;
     if (!server.isOpen) return true;
     cluster.heard(other);
@@ -135,7 +141,7 @@ export class StrayServers implements ServerPart {
     }
   }
 
-  #report(other: Affiliation): void {
+  #report(other: ClusterIdentity): void {
     const { cluster, config } = this.#options;
     if (isStrayFrom(other, cluster.own)) return this.#warn(strayWarning(other.name), other);
     if (!isStrayFrom(cluster.own, other)) return;
@@ -144,7 +150,7 @@ export class StrayServers implements ServerPart {
     this.fence.claimedBy(other);
   }
 
-  #warn(message: string, { name, address }: Pick<Affiliation, "name" | "address">): void {
+  #warn(message: string, { name, address }: Pick<ClusterIdentity, "name" | "address">): void {
     const { timers, log } = this.#options;
     if (timers.now - (this.#warnedMs.get(message) ?? -Infinity) < WARN_MS) return;
     this.#warnedMs.set(message, timers.now);

@@ -13,7 +13,7 @@ import type { Message, RequestVote, SnapshotPoint, VoteResponse } from "../../ra
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 import { type Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { isOwnCluster } from "../../rpc/raft-cluster.ts";
-import { type Affiliation, CLUSTER_PATH } from "../../rpc/which-cluster.ts";
+import { type ClusterIdentity, CLUSTER_PATH } from "../../rpc/which-cluster.ts";
 import { wrongServer } from "../../rpc/errors.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
@@ -197,7 +197,7 @@ export class Witness {
     // A server that has lost its file `cluster-id` may have nobody else to ask.
     dispatcher.serve(CLUSTER_PATH, () => {
       const { servers, cluster: inLog } = this.raft.configuration;
-      const own: Affiliation = {
+      const own: ClusterIdentity = {
         ...this.#identity,
         address: "",
         name: "witness",

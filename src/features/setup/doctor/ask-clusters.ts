@@ -3,7 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { serverTags } from "../../../agent/pool/member-tags.ts";
 import type { StrayServer } from "../../../doctor/facts.ts";
-import { type Affiliation, askCluster, isStrayFrom } from "../../../rpc/which-cluster.ts";
+import { type ClusterIdentity, askCluster, isStrayFrom } from "../../../rpc/which-cluster.ts";
 
 const SERVERS_MAX = 32;
 
@@ -19,7 +19,7 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
     forming?.strays.claimant,
   ];
   const asked = new Set(config.server ? [serverAddress(config)] : []);
-  const ask = async (addresses: readonly string[]): Promise<Affiliation[]> => {
+  const ask = async (addresses: readonly string[]): Promise<ClusterIdentity[]> => {
     const fresh = [...new Set(addresses)].filter((each) => !asked.has(each) && !each.includes("://"));
     for (const address of fresh) asked.add(address);
     const replies = await Promise.all(fresh.slice(0, SERVERS_MAX).map((each) => askCluster(network.client, each)));
@@ -34,7 +34,7 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
   const own = forming === null ? all.filter((said) => said.cluster === cluster) : [forming.cluster.own];
   // A client agent that has restarted may not know all servers of the group.
   all.push(...(await ask(own.flatMap(({ servers }) => servers.map(({ address }) => address)))));
-  const isForeign = (said: Affiliation): boolean =>
+  const isForeign = (said: ClusterIdentity): boolean =>
     forming?.cluster.isForeign(said) ?? ![cluster, ""].includes(said.cluster);
   const found = new Map<string, StrayServer>();
   for (const other of all.filter(isForeign)) {
