@@ -117,9 +117,9 @@ export class ServerCluster implements RaftCluster {
   /** A log that has lost its file gets the ID from a server of its group. */
   heard(other: ClusterIdentity): void {
     const { own } = this;
-    const isFellow = lists(own.servers, other.id) && lists(other.servers, own.id);
+    const isPeer = lists(own.servers, other.id) && lists(other.servers, own.id);
     // Nobody lacked the ID when it went into the log, so this log may be from an earlier cluster.
-    if (this.value === "" && isFellow && other.isInLog !== true) this.adopt(other.cluster);
+    if (this.value === "" && isPeer && other.isInLog !== true) this.adopt(other.cluster);
   }
 
   /** True if that server is known to be in another cluster. */

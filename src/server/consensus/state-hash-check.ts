@@ -72,8 +72,8 @@ export class StateCheck {
       const { index, wanted } = decode(body) as Question;
       const own = this.hashAt(index);
       // Stop only if the caller is in the group and our hash at that index really differs.
-      const isFellow = this.#host.servers().some(({ id }) => id === from.id);
-      if (typeof wanted === "string" && own !== null && own !== wanted && isFellow) this.#stop(index, own, wanted);
+      const isPeer = this.#host.servers().some(({ id }) => id === from.id);
+      if (typeof wanted === "string" && own !== null && own !== wanted && isPeer) this.#stop(index, own, wanted);
       return encode(own);
     });
   }

@@ -263,8 +263,8 @@ export class Recovery {
     // Accept this only from a server in our own group.
     const { id } = this.#host;
     const { raft } = this.#host.server;
-    const isFellow = raft.configuration.servers.some((server) => server.id === from.id) && from.id !== id;
-    if (!isFellow || this.isDropped(from.id) || typeof at !== "string")
+    const isPeer = raft.configuration.servers.some((server) => server.id === from.id) && from.id !== id;
+    if (!isPeer || this.isDropped(from.id) || typeof at !== "string")
       throw new OperationalError("refused", "not a server of this group");
     await this.#keep({ ...this.#record, droppedAt: at, droppedBy: from.address });
     this.#host.failed(leftOut(this.#record));

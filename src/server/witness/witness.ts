@@ -187,8 +187,8 @@ export class Witness {
     });
     dispatcher.serve(RECOVERY_PATH, async ({ id }, body) => {
       const { type } = orderOf(body);
-      const isFellow = this.raft.configuration.servers.some((server) => server.id === id);
-      if (type !== "dropped" || !isFellow)
+      const isPeer = this.raft.configuration.servers.some((server) => server.id === id);
+      if (type !== "dropped" || !isPeer)
         throw new OperationalError("unsupported", "a witness takes no part in recoveries");
       // The group dropped this witness. It can rejoin only with a new id.
       await this.#options.forget();
