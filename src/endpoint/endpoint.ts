@@ -1,7 +1,7 @@
 // The meaning of a request, however it arrived. A query reads the store, a command becomes one entry of the log, and an
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { Asker, Need, Rights } from "../acl/rights.ts";
-import type { Author, Command, CommandResult, WriteName } from "../state/command.ts";
+import type { Author, Command, CommandResult, WriteId } from "../state/command.ts";
 import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
@@ -127,7 +127,7 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
     args: A,
     request?: {
       readonly asker: Asker;
-      readonly write: WriteName | null;
+      readonly write: WriteId | null;
       readonly by?: Author | undefined;
       /** The accessor ID of the asker. Empty without ACLs. */
       readonly accessor?: string;

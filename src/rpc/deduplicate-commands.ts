@@ -4,7 +4,7 @@
 // and returns it for duplicates. A leader change or restart loses those outcomes, so each write also has a name that
 // stays the same across retries and hops and is stored in the log (state/applied-writes.ts).
 import { sha256 } from "@noble/hashes/sha2.js";
-import type { WriteName } from "../state/command.ts";
+import type { WriteId } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { hex, utf8 } from "../util/bytes.ts";
@@ -16,14 +16,14 @@ const KEPT_MAX = 32_768;
 /** The maximum number of processes whose highest evicted number is tracked. Every client agent is one. */
 const PROCESSES_MAX = 16_384;
 const BOOT_ID_BYTES = 12;
-/** A write name uses only a prefix of the boot ID, because it takes space in every log entry. */
+/** A write ID uses only a prefix of the boot ID, because it takes space in every log entry. */
 const SENDER_BYTES = 9;
 const SENDER_LENGTH = 12;
 
 /** Identifies a command by the sender's boot ID and a sequence number. */
 export type RequestId = readonly [bootId: string, number: number];
 
-/** Assigns ids to the commands that this process sends, and names to the writes that originate here. */
+/** Assigns ids to the commands that this process sends, and to the writes that originate here. */
 export class RequestIds {
   readonly #bootId: string;
   readonly #sender: string;
@@ -40,7 +40,7 @@ export class RequestIds {
     this.#sender = encodeBase64(bootId.subarray(0, SENDER_BYTES));
   }
 
-  /** Separate ids for calls to client agents. With the boot ID, they could use up this process's write names. */
+  /** Separate ids for calls to client agents. With the boot ID, they could use up this process's write IDs. */
   forMembers(): RequestIds {
     return new RequestIds((length) => sha256(utf8(this.#bootId)).subarray(0, length));
   }
@@ -50,15 +50,15 @@ export class RequestIds {
     return [this.#bootId, this.#number];
   }
 
-  /** Creates a write name. Use it for every attempt, then call `writeEnded`. */
-  nameWrite(): WriteName {
+  /** Creates a write ID. Use it for every attempt, then call `writeEnded`. */
+  nextWriteId(): WriteId {
     this.#lastWrite += 1;
     this.#open.add(this.#lastWrite);
     return [this.#sender, this.#lastWrite, this.#lastWrite - this.#firstOpen];
   }
 
   /** Marks a write as no longer pending, so that a late copy is not applied. */
-  writeEnded([, number]: WriteName): void {
+  writeEnded([, number]: WriteId): void {
     this.#open.delete(number);
     while (this.#firstOpen <= this.#lastWrite && !this.#open.has(this.#firstOpen)) this.#firstOpen += 1;
   }
@@ -75,8 +75,8 @@ export function isRequestId(value: unknown): value is RequestId {
   );
 }
 
-/** True if an untrusted value is a valid write name. */
-export function isWriteName(value: unknown): value is WriteName {
+/** True if an untrusted value is a valid write ID. */
+export function isWriteId(value: unknown): value is WriteId {
   if (!Array.isArray(value) || value.length !== 3) return false;
   const [sender, number, behind] = value as unknown[];
   return (

@@ -3,7 +3,7 @@
 import { decode, encode } from "../codec/value.ts";
 import { hasPlainWireForm, valueForm } from "../endpoint/endpoint-list.ts";
 import type { Timers } from "../host/timers.ts";
-import type { WriteName } from "../state/command.ts";
+import type { WriteId } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
@@ -77,7 +77,7 @@ export interface WireRequest {
   id?: RequestId;
   /** Lets the caller of an action that only reads hang up. With `id`, a server would keep the result. */
   readId?: RequestId;
-  write?: WriteName;
+  write?: WriteId;
   /** The source of a write. `agent` also names the reader of a page that one server gets from another. */
   address?: unknown;
   agent?: unknown;
@@ -231,7 +231,7 @@ async function repeated(first: WireReply, again: () => Promise<Uint8Array>): Pro
   return first.replaced === true ? { ...whole, replaced: true } : whole;
 }
 
-/** Has another server run a command. A command without a write name only reads. @throws as `PeerClient.call`. */
+/** Has another server run a command. A command without a write ID only reads. @throws as `PeerClient.call`. */
 export async function callCommand<A, R>(target: CallTarget, request: CommandRequest<A, R>): Promise<R> {
   const call = onWire(target, request);
   if (request.write === null) call.local = true;

@@ -2,7 +2,7 @@
 // `route.ts`, which carries it to its endpoint.
 import type { Asker } from "../acl/rights.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
-import type { WriteName } from "../state/command.ts";
+import type { WriteId } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import type { ActionEndpoint } from "./action.ts";
 import type { Caller } from "./admission/caller.ts";
@@ -39,8 +39,8 @@ export interface RpcRequest<E, A> extends Origin {
   readonly isReceived?: boolean;
   /** How to read. With `stale`, any server answers a command that needs no log entry. */
   readonly read: QueryOptions;
-  /** The name of a write. Null until the write is first forwarded, because it cannot arrive twice before that. */
-  readonly write: WriteName | null;
+  /** The ID of a write. Null until the write is first forwarded, because it cannot arrive twice before that. */
+  readonly write: WriteId | null;
 }
 
 /** A request for a query. */

@@ -346,8 +346,8 @@ export class Route {
         isWrite: request.endpoint.isRepeatable !== true,
         here: (leader) => leader.requests.command(write === request.write ? request : { ...request, write }),
         call: (target, sent) => {
-          const named = { ...sent, source: this.#sourceOf(sent), write: (write ??= requestIds.nameWrite()) };
-          return target.leaderOnly ? this.#batcher.send(target, named) : callCommand(target, named);
+          const identified = { ...sent, source: this.#sourceOf(sent), write: (write ??= requestIds.nextWriteId()) };
+          return target.leaderOnly ? this.#batcher.send(target, identified) : callCommand(target, identified);
         },
       });
     } finally {

@@ -28,7 +28,7 @@ import type { CallTerms } from "./link/liveness.ts";
 import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
 import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH, STARVED } from "./ping.ts";
-import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
+import { isRequestId, isWriteId, type RequestOutcomes } from "./deduplicate-commands.ts";
 import {
   type ActionRequest,
   type AnyEndpoint,
@@ -174,7 +174,7 @@ function answerBatch(
   const run = async (fields: unknown[]): Promise<BatchOutcome> => {
     try {
       const [name, args, token, write, address, agent] = fields;
-      if (typeof name !== "string" || typeof token !== "string" || !isWriteName(write)) throw malformedCall();
+      if (typeof name !== "string" || typeof token !== "string" || !isWriteId(write)) throw malformedCall();
       // The sender repeats it as a call of its own, which waits for the code.
       if (!host.endpoints.has(name) && host.loadRest()?.catch(() => {}) !== undefined) return null;
       const request = requestOf(host, { name, args, token, write, address, agent });
@@ -279,8 +279,8 @@ function requestOf({ endpoints, admits, route }: CallServer, call: WireRequest, 
   const endpoint = endpoints.get(at === undefined ? name : name.slice(0, -PAST_SUFFIX.length));
   if (endpoint === undefined)
     throw level > LEVELS.max ? fromNewerVersion(`the request ${name}`) : unknownEndpoint(name);
-  if (write !== null && !isWriteName(write))
-    throw new OperationalError("invalid-request", `${name} was called with a malformed write name`);
+  if (write !== null && !isWriteId(write))
+    throw new OperationalError("invalid-request", `${name} was called with a malformed write ID`);
   let read = call.local === true ? READ_STALE : READ_NOW;
   if (endpoint.kind === "query") {
     if (options === undefined) throw new OperationalError("invalid-request", `${name} was called without options`);

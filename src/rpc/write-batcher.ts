@@ -1,5 +1,5 @@
 // A follower collects the writes from one turn of the event loop and forwards them to its leader in one call. Each
-// write keeps its own name, asker and result.
+// write keeps its own ID, asker and result.
 import { mayBatch } from "../endpoint/endpoint.ts";
 import {
   batchItem,
@@ -38,7 +38,7 @@ export class WriteBatcher {
     this.#host = host;
   }
 
-  /** Forwards a named write to the leader. @throws as `callCommand` and `whileUpstream`. */
+  /** Forwards a write with an ID to the leader. @throws as `callCommand` and `whileUpstream`. */
   send<A, R>(target: CallTarget, request: CommandRequest<A, R>): Promise<R> {
     const { endpoint, args } = request;
     // A renewal must not wait behind the large values of a batch.

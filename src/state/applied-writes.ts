@@ -2,7 +2,7 @@
 // runtime's fetch may repeat a request. Each write reports which of its sender's earlier writes have finished, so their
 // results can be dropped. This is replicated state, identical on every server. It is bounded: the least recently active
 // senders, and each sender's oldest results, are evicted.
-import type { CommandResult, WriteName } from "./command.ts";
+import type { CommandResult, WriteId } from "./command.ts";
 
 const SENDERS_MAX = 16_384;
 const RESULTS_MAX = 8192;
@@ -37,14 +37,14 @@ export class AppliedWrites {
   #latest: Sender | null = null;
 
   /** The result of a write that was already applied or has finished. Undefined if the write is new. */
-  resultOf([name, number]: WriteName): CommandResult | undefined {
+  resultOf([name, number]: WriteId): CommandResult | undefined {
     const sender = this.#senders.get(name);
     if (sender === undefined) return undefined;
     return number < sender.open ? FORGOTTEN : sender.results.get(number);
   }
 
   /** Records the result of a write. */
-  add([name, number, behind]: WriteName, result: CommandResult): void {
+  add([name, number, behind]: WriteId, result: CommandResult): void {
     const sender = this.#latest?.name === name ? this.#latest : this.#move(name);
     const { results } = sender;
     const open = number - behind;

@@ -34,8 +34,8 @@ interface CommandMetadata {
   by?: Author;
   /** The keys whose old values the journal must forget. From level 5, kept results forget them too. */
   forget?: KeyRange;
-  /** The write name of a forwarded write. Each name is applied at most once. */
-  once?: WriteName;
+  /** The ID of a forwarded write. Each ID is applied at most once. */
+  once?: WriteId;
   /** From level 5, a client's idempotency key. The result's value is then a `KeyedResult`. */
   idempotency?: IdempotencyKey;
 }
@@ -44,7 +44,7 @@ interface CommandMetadata {
  * Identifies a forwarded write. `sender` is the process that first sent it, and `number` is its sequence number in that
  * process. `number - behind` is the sequence number of the sender's oldest unfinished write.
  */
-export type WriteName = readonly [sender: string, number: number, behind: number];
+export type WriteId = readonly [sender: string, number: number, behind: number];
 
 /** The result of each command that is not refused. */
 export type CommandValues = { [D in Descriptor as D["type"]]: Exclude<ReturnType<D["apply"]>, Refusal> };

@@ -19,7 +19,7 @@ import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
 import { convertToLevel4 } from "./before-level-4.ts";
 import { type Change, topicsOfAll } from "./change.ts";
-import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
+import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteId } from "./command.ts";
 import { growthOf, type Written } from "./commands/growth.ts";
 import { usedStarts } from "./commands/forgotten-starts.ts";
 import { hasSpareKeys, type IdempotencyKey, keptKeys, keysRestored, repeatedBy } from "./commands/idempotency.ts";
@@ -154,7 +154,7 @@ export class StateStore extends AclReads {
   }
 
   /** The result of a forwarded write, if it was already applied. */
-  resultOf(write: WriteName): CommandResult | undefined {
+  resultOf(write: WriteId): CommandResult | undefined {
     return this.#writes.resultOf(write);
   }
 

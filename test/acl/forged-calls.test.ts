@@ -1,4 +1,4 @@
-// Any agent can call an endpoint with arguments, call ids and write names that no HTTP route would produce.
+// Any agent can call an endpoint with arguments, call ids and write IDs that no HTTP route would produce.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PeerNetwork } from "../../src/agent/peer-network.ts";
@@ -99,6 +99,6 @@ test("forged RPC: client agents cannot derive a server's write IDs from its call
       logger: log,
       answerGossip: () => null,
     });
-    const [sender] = client.requestIds.nameWrite();
+    const [sender] = client.requestIds.nextWriteId();
     assert.ok(!memberClient.requestIds.next()[0].includes(hex(decodeBase64(sender))));
   }));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   isRequestId,
-  isWriteName,
+  isWriteId,
   type RequestId,
   RequestIds,
   RequestOutcomes,
@@ -27,9 +27,9 @@ test("request IDs are recognizable, and unique within and across processes", () 
 
 test("a write ID is unique across processes, and identifies the sender's oldest pending write", () => {
   const ids = source();
-  const first = ids.nameWrite();
-  const second = ids.nameWrite();
-  const third = ids.nameWrite();
+  const first = ids.nextWriteId();
+  const second = ids.nextWriteId();
+  const third = ids.nextWriteId();
   assert.deepEqual(
     [first, second, third].map(([, ...numbers]) => numbers),
     [
@@ -39,12 +39,12 @@ test("a write ID is unique across processes, and identifies the sender's oldest 
     ],
   );
   ids.writeEnded(second);
-  assert.deepEqual(ids.nameWrite().slice(1), [4, 3]);
+  assert.deepEqual(ids.nextWriteId().slice(1), [4, 3]);
   ids.writeEnded(first);
-  assert.deepEqual(ids.nameWrite().slice(1), [5, 2]);
-  const other = source().nameWrite();
+  assert.deepEqual(ids.nextWriteId().slice(1), [5, 2]);
+  const other = source().nextWriteId();
   assert.notEqual(other[0], first[0]);
-  for (const name of [first, other]) assert.ok(isWriteName(name));
+  for (const name of [first, other]) assert.ok(isWriteId(name));
   for (const wrong of [
     null,
     "",
@@ -55,7 +55,7 @@ test("a write ID is unique across processes, and identifies the sender's oldest 
     [first[0], 1.5, 0],
     [first[0], 1, -1],
   ])
-    assert.equal(isWriteName(wrong), false, JSON.stringify(wrong));
+    assert.equal(isWriteId(wrong), false, JSON.stringify(wrong));
 });
 
 test("RPC: a repeated command runs once and gets the same result, even while it is in flight", async () => {

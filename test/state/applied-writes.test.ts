@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { CommandResult, WriteName } from "../../src/state/command.ts";
+import type { CommandResult, WriteId } from "../../src/state/command.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { canonical, kv, Log } from "./fixtures.ts";
 
 const sender = (name: string | number): string => String(name).padStart(12, "-");
-/** Applies a `kv.set` with a write name. */
-function set(log: Log, value: string, once: WriteName): CommandResult {
+/** Applies a `kv.set` with a write ID. */
+function set(log: Log, value: string, once: WriteId): CommandResult {
   return log.apply({ ...kv.set("k", value), once }).result;
 }
 const valueOf = (store: StateStore): string => new TextDecoder().decode(store.kvGet("k").value?.Value);
@@ -65,7 +65,7 @@ test("the write deduplication list is bounded, and evicts in the same order afte
   // The earliest numbers are forgotten rather than rejected, so a long-delayed write is still applied.
   for (const store of [log.store, copy]) {
     const at = store.lastIndex;
-    const isDone = (index: number, once: WriteName): boolean =>
+    const isDone = (index: number, once: WriteId): boolean =>
       store.apply(at + index, { ...kv.set("k", String(index)), once }).changes.length > 0;
     assert.deepEqual([isDone(1, [sender("busy"), 9000, 8999]), isDone(2, [sender("busy"), 1, 0])], [false, true]);
     assert.deepEqual(

@@ -39,7 +39,7 @@ interface AclWrite<A, R> extends Partial<
   readonly type: AclAction["type"];
   /**
    * The credential of a write that needs no token but returns one. The new token's accessor is derived from it, so the
-   * write's name alone cannot fetch that token again.
+   * write's ID alone cannot fetch that token again.
    */
   credential?(args: A): string;
   /** @param accessor the accessor that the new token must have, or null for a random one. */
@@ -60,7 +60,7 @@ export function aclCommand<A, R>({
     if (!applied.ok) throw new OperationalError(applied.error.code, applied.error.message);
     const { value } = applied;
     if (typeof value !== "string" || !value.startsWith(`${type} ${accessor ?? ""}`))
-      throw new OperationalError("invalid-request", "the write name belongs to another write");
+      throw new OperationalError("invalid-request", "the write ID belongs to another write");
     const found = result(state, value.slice(type.length + 1));
     if (found === null) throw new OperationalError("conflict", "the record was written, but has since been deleted");
     return found;

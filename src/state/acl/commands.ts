@@ -25,7 +25,7 @@ type Rule = Unindexed<AclBindingRule>;
 
 /**
  * The result of an ACL command is a receipt: its type and the ID of its row. A repeated write gets the first receipt.
- * The type stops a caller from reusing the write name of another command to read a token of its choice.
+ * The type stops a caller from reusing the write ID of another command to read a token of its choice.
  */
 type Acl<C extends { type: string }> = CommandDescriptor<C, string>;
 

@@ -94,7 +94,7 @@ for (const [script, bug, checker] of [
   [hearsay, "given-up-by-hearsay", "only who needs it is hurt"],
   [copyBegins, "copy-keeps-deleted-keys", "progress"],
   [replicatedRestore, "restore-undone-silently", "a restore holds, or says so"],
-  [callComesAgain, "write-named-anew", "a write happens once"],
+  [callComesAgain, "write-id-changes", "a write happens once"],
   [clockAhead, "journal-believes-clock", "history is kept"],
   [hotKey, "hot-key-pushes-out", "history is kept"],
   [hotKey, "thinned-past-answered", "the past does not change"],

@@ -20,7 +20,7 @@ const scripts: Record<string, Directed> = {
   "given-up-by-hearsay": hearsay,
   "copy-keeps-deleted-keys": copyBegins,
   "restore-undone-silently": replicatedRestore,
-  "write-named-anew": callComesAgain,
+  "write-id-changes": callComesAgain,
   "journal-believes-clock": clockAhead,
   "hot-key-pushes-out": hotKey,
   "thinned-past-answered": hotKey,

@@ -91,7 +91,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     ),
   ),
   bug(
-    "write-named-anew",
+    "write-id-changes",
     "a server gives a write that it sends on a name of its own, and another one when the write comes again after a restart",
     edit("rpc/serve-forwarded.ts", "hops, read, write };", "hops, read, write: call.leaderOnly ? write : null };"),
   ),
