@@ -1,7 +1,7 @@
 // Polls the other servers in the LAN pool for their state. A new group builds its first configuration from the replies
 // (`bootstrap_expect`), and a leader uses them to add servers that join later.
 //
-// A group bootstraps when enough empty servers have made the same pledge (founding-rule.ts). The first to notice
+// A group bootstraps when enough empty servers have made the same promise (founding-rule.ts). The first to notice
 // bootstraps, and the others adopt its configuration. An empty server that a running group lists as a voter has lost
 // its disk, unless it saw all the others empty (founding-servers.ts). It gets no configuration and waits for an
 // operator.
@@ -17,7 +17,7 @@ import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { BUILD, CLUSTER_ID_LEVEL, LEVELS } from "../../version.ts";
 import { emptiedVoters } from "./emptied-voters.ts";
-import { agreedFounders, agreedId, counted, nextPledge, type Prospect, whyWaiting } from "./founding-rule.ts";
+import { agreedFounders, agreedId, counted, nextPromise, type Prospect, whyWaiting } from "./founding-rule.ts";
 import type { Founders } from "./founding-servers.ts";
 import type { GroupLevel } from "./group-level.ts";
 import type { ServerCluster } from "./server-cluster.ts";
@@ -65,7 +65,7 @@ const KNOWN_MAX = 256;
 /** Tracks the other servers, bootstraps the group and adds new servers to it. */
 export class BootstrapDirectory {
   /** A feature clears it while this server must not help to form a group. */
-  mayPledge = true;
+  mayPromise = true;
   readonly #options: BootstrapDirectoryOptions;
   readonly #known = new Map<string, { hello: Hello }>();
   /** Ids of the servers for which a refusal has already been logged. */
@@ -138,7 +138,7 @@ export class BootstrapDirectory {
     const hello = encode(this.#description());
     const asked = peers();
     // It holds for the peers that were known when it was set.
-    const { mayPledge } = this;
+    const { mayPromise } = this;
     const ids = new Set(asked.map(({ id }) => id));
     for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
     for (const id of this.#reached) if (!ids.has(id)) this.#reached.delete(id);
@@ -158,7 +158,7 @@ export class BootstrapDirectory {
     this.#isAsking = true;
     await Promise.all(asked.map(ask));
     this.#silent = asked.filter(({ id }) => !answers.has(id));
-    await this.#found(mayPledge && this.mayPledge);
+    await this.#found(mayPromise && this.mayPromise);
     this.#sayIfEmptied();
     this.#isAsking = false;
     if (this.#stopped) return;
@@ -181,7 +181,7 @@ export class BootstrapDirectory {
       state,
       configuration: raft.configuration,
       first: raft.configurationIndex === 1 ? raft.configuration : founders.first,
-      knows: founders.pledge.map(({ id }) => id).sort(),
+      knows: founders.promisedPeers.map(({ id }) => id).sort(),
       ...(state === "empty" && { reached: [...this.#reached] }),
       cluster: this.#options.cluster.value,
       proposal: founders.proposal,
@@ -201,37 +201,37 @@ export class BootstrapDirectory {
     const empty = all.filter(
       ({ state, member, isDev }) => state === "empty" && (isDev === true || !isReadReplica(member)),
     );
-    const { pledge } = this.#options.founders;
+    const { promisedPeers } = this.#options.founders;
     const candidates = empty.map(({ member: { id, name }, address, ownExpect, knows, reached, proposal, isDev }) => ({
       id,
       name,
       address,
       expect: ownExpect,
-      pledged: knows,
+      promisedIds: knows,
       reached,
       proposal,
       isDev,
     }));
     return {
       ownId: own.member.id,
-      pledge,
-      candidates: counted(candidates, pledge),
+      promisedPeers,
+      candidates: counted(candidates, promisedPeers),
       started: all.filter(({ state }) => state !== "empty").map(({ member }) => member.name),
       silent: this.#silent.filter((peer) => peer.isReadReplica !== true).map(({ address }) => address),
       isDev: own.isDev === true,
     };
   }
 
-  /** Takes the next step towards a first configuration. Rounds never overlap, so the pledge changes only here. */
-  async #found(mayPledge: boolean): Promise<void> {
+  /** Takes the next step towards a first configuration. Rounds never overlap, so the promise changes only here. */
+  async #found(mayPromise: boolean): Promise<void> {
     const { server, founders, log } = this.#options;
     try {
       if (server.raft.stableIndex > 0) await founders.forget();
       if (server.hasRaftState || this.#stopped) return;
       const prospect = this.#prospect();
       await founders.add(prospect.candidates.map(({ id }) => id).filter((id) => id !== prospect.ownId));
-      const pledge = mayPledge ? nextPledge(prospect) : null;
-      if (pledge !== null) await founders.keep({ pledge, proposal: founders.proposal || this.#options.newId() });
+      const promisedPeers = mayPromise ? nextPromise(prospect) : null;
+      if (promisedPeers !== null) await founders.promise(promisedPeers, founders.proposal || this.#options.newId());
       await this.#bootstrap();
     } catch (error) {
       log("error", "failed to save the list of founding servers", { error });
@@ -314,7 +314,7 @@ export class BootstrapDirectory {
     const { id } = self();
     if (this.#saidLost || state !== "working" || server.hasRaftState) return;
     // A server that joined later does not know the first configuration, so a founder must tell.
-    const mayBeYounger = first === null ? founders.pledge.length > 0 : this.#isYounger(first);
+    const mayBeYounger = first === null ? founders.promisedPeers.length > 0 : this.#isYounger(first);
     if (!isVoter(configuration, id) || mayBeYounger) return;
     this.#saidLost = true;
     log(
@@ -343,11 +343,11 @@ export class BootstrapDirectory {
   async #bootstrap(): Promise<void> {
     const {
       self,
-      founders: { pledge },
+      founders: { promisedPeers },
     } = this.#options;
     for (const { member, configuration, first, cluster, proposal } of this.#hellos) {
-      // A server that was replaced in the pledge may have begun a group that the others have given up.
-      if (pledge.length > 0 && !pledge.some(({ id }) => id === member.id)) continue;
+      // A server that was replaced in the promise may have begun a group that the others have given up.
+      if (promisedPeers.length > 0 && !promisedPeers.some(({ id }) => id === member.id)) continue;
       if (first !== null && isVoter(configuration, self().id) && this.#isYounger(first))
         return this.#begin(first, cluster || proposal, "taking over the first configuration of the group", {
           from: member.name,
@@ -357,7 +357,7 @@ export class BootstrapDirectory {
     if (!agreed.some(({ id }) => id === self().id)) return;
     const reports = [
       this.#description(),
-      ...this.#hellos.filter(({ member }) => pledge.some(({ id }) => id === member.id)),
+      ...this.#hellos.filter(({ member }) => promisedPeers.some(({ id }) => id === member.id)),
     ];
     const first = makeConfiguration(
       agreed.map(({ id, address }) => ({ id, address, voter: true })),
@@ -374,7 +374,7 @@ export class BootstrapDirectory {
     fields: Record<string, unknown>,
   ): Promise<void> {
     const { server, founders, cluster, log } = this.#options;
-    await founders.keep({ first, proposal });
+    await founders.keepFirst(first, proposal);
     if (this.#stopped || server.hasRaftState) return;
     log("info", message, fields);
     server.bootstrap(cluster.founding(first, proposal, first.cluster !== undefined));

@@ -32,8 +32,8 @@ export interface DevFoundingOptions extends Pick<ServerOptions, "log"> {
   readonly server: Server;
   /** The members of the LAN pool. */
   members(): readonly MemberView[];
-  /** Once it has pledged, other servers may have counted this one towards `bootstrap_expect`. */
-  readonly forming: { readonly hasPledged: boolean; foundAlone(): void };
+  /** Once it has promised, other servers may have counted this one towards `bootstrap_expect`. */
+  readonly forming: { readonly hasPromised: boolean; foundAlone(): void };
 }
 
 /**
@@ -51,7 +51,7 @@ export function devFounding({ config, timers, server, members, forming, log }: D
   const wait = (): void => void (timer = timers.after(SEARCH_MS, decide));
   const decide = (): void => {
     if (server.hasRaftState) return;
-    if (forming.hasPledged) return wait();
+    if (forming.hasPromised) return wait();
     const member = members().find(goesFirst)?.name;
     if (member !== undefined) {
       if (!hasExplained) log("info", WAITS, { member });

@@ -2,7 +2,7 @@
 // log before it is reported to other servers, and deleted once the log has entries. A server that restarts during
 // bootstrap can therefore tell that it lost no data. A server that lost its disk has no such record.
 //
-// A second file holds this server's pledge (founding-rule.ts), and later the group's first configuration.
+// A second file holds this server's promise (founding-rule.ts), and later the group's first configuration.
 import type { Blobs } from "../../platform.ts";
 import { isConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
@@ -14,6 +14,7 @@ const FILE = "founders";
 const FOUNDING_FILE = "founding";
 
 interface Founding {
+  /** The promised peers, under their stored name. */
   readonly pledge: readonly Founder[];
   readonly first: Configuration | null;
   readonly proposal: string;
@@ -47,7 +48,7 @@ export class Founders {
   }
 
   /** The servers without which this one founds no group, itself included. Empty until it has seen enough. */
-  get pledge(): readonly Founder[] {
+  get promisedPeers(): readonly Founder[] {
     return this.#founding.pledge;
   }
 
@@ -56,13 +57,21 @@ export class Founders {
     return this.#founding.first;
   }
 
-  /** The cluster ID that this server proposes with its pledge, and later the one agreed on. "" if there is none. */
+  /** The cluster ID that this server proposes with its promise, and later the one agreed on. "" if there is none. */
   get proposal(): string {
     return this.#founding.proposal;
   }
 
+  promise(peers: readonly Founder[], proposal: string): Promise<void> {
+    return this.#save({ pledge: peers, proposal });
+  }
+
+  keepFirst(first: Configuration, proposal: string): Promise<void> {
+    return this.#save({ first, proposal });
+  }
+
   /** The getters show a change only once it is durable. */
-  async keep(change: Partial<Founding>): Promise<void> {
+  async #save(change: Partial<Founding>): Promise<void> {
     const next = { ...this.#founding, ...change };
     await this.#files.write(FOUNDING_FILE, utf8(JSON.stringify(next)));
     this.#founding = next;
@@ -87,6 +96,6 @@ export class Founders {
   async forget(): Promise<void> {
     if (this.#ids.size > 0) await this.#files.delete(FILE);
     this.#ids = new Set();
-    if (this.pledge.length > 0) await this.keep({ pledge: [] });
+    if (this.promisedPeers.length > 0) await this.#save({ pledge: [] });
   }
 }

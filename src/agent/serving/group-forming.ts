@@ -116,7 +116,7 @@ export class GroupForming implements ServerPart {
     if (!server.hasRaftState) server.bootstrap(this.#first(groupOfOne(config)));
   }
 
-  /** Gives an ID to a first configuration on which no servers have pledged. Several must all arrive at the same. */
+  /** Gives an ID to a first configuration on which no servers have promised. Several must all arrive at the same. */
   #first(given: Configuration): Configuration {
     const isAlone = given.servers.length === 1;
     this.hasFounded = true;
@@ -125,9 +125,9 @@ export class GroupForming implements ServerPart {
     return this.cluster.founding(given, id, isRecorded);
   }
 
-  /** True from this server's pledge until it has a log. */
-  get hasPledged(): boolean {
-    return this.#founders.pledge.length > 0;
+  /** True from this server's bootstrap promise until it has a log. */
+  get hasPromised(): boolean {
+    return this.#founders.promisedPeers.length > 0;
   }
 
   started(): void {

@@ -30,7 +30,7 @@ export interface Hello {
   /** "empty": no Raft state. "begun": only the first configuration, with no election yet. "working": anything more. */
   state: "empty" | "begun" | "working";
   configuration: Configuration;
-  /** The sorted ids in its pledge. */
+  /** The sorted ids in its bootstrap promise. */
   knows: readonly string[];
   /** From an empty server: the ids of the servers that answer its calls. */
   reached?: readonly string[];

@@ -59,7 +59,7 @@ export async function attachServer(agent: Agent): Promise<Part> {
   const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
   if (isNew) server.add(await founding(agent, watchToken));
   // Any other server would form a cluster without a management token.
-  agent.serverRole.forming.directory.mayPledge = false;
+  agent.serverRole.forming.directory.mayPromise = false;
   const firstToken = await platform.blobs.read(FILES.awaitsAdmission);
   if (firstToken !== null) server.add(newServer(agent, signer, text(firstToken)));
   server.add(identifyingDatacenter(agent));

@@ -151,11 +151,11 @@ test("a server that answers but cannot call the others is named, and its replace
   await untilOne(cluster, [one, two, spare]);
 });
 
-test("a server that is about to pledge or to bootstrap names no reason to wait", () => {
+test("a server that is about to promise or to bootstrap names no reason to wait", () => {
   const founders = ["a", "b", "c"].map((id) => ({ id, name: id }));
-  for (const pledge of [[], founders]) {
-    const pledged = pledge.map(({ id }) => id);
-    const candidates = founders.map((each) => ({ ...each, address: each.id, expect: 3, pledged }));
-    assert.equal(whyWaiting({ ownId: "a", pledge, candidates, started: [], silent: [], outdated: [] }), "");
+  for (const promisedPeers of [[], founders]) {
+    const promisedIds = promisedPeers.map(({ id }) => id);
+    const candidates = founders.map((each) => ({ ...each, address: each.id, expect: 3, promisedIds }));
+    assert.equal(whyWaiting({ ownId: "a", promisedPeers, candidates, started: [], silent: [], outdated: [] }), "");
   }
 });

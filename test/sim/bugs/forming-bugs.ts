@@ -5,14 +5,14 @@ const RULE = "src/agent/serving/founding-rule.ts";
 
 export const FORMING_BUGS: readonly Bug[] = [
   {
-    name: "pledge-shrinks",
+    name: "promise-shrinks",
     what: "a server that loses sight of the other founders founds a group with new ones, as version 0.4.0 did",
     forming: true,
     edits: [{ file: RULE, find: "[...absent, ...chosen", replace: "[...chosen" }],
   },
   {
-    name: "pledge-not-durable",
-    what: "a server forgets its pledge in a restart",
+    name: "promise-not-durable",
+    what: "a server forgets its promise in a restart",
     forming: true,
     edits: [
       {
@@ -26,6 +26,6 @@ export const FORMING_BUGS: readonly Bug[] = [
     name: "founded-without-agreement",
     what: "a server bootstraps as soon as it sees enough others",
     forming: true,
-    edits: [{ file: RULE, find: " && list(pledged) === same", replace: "" }],
+    edits: [{ file: RULE, find: " && list(promisedIds) === same", replace: "" }],
   },
 ];
