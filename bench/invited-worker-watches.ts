@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "../src/client/index.ts";
 import { startEdge } from "../test/features/setup/edge.ts";
-import { founder } from "../test/features/setup/machines.ts";
+import { firstServer } from "../test/features/setup/machines.ts";
 
 const SETTLE_MS = 70_000;
 const MEASURE_MS = 180_000;
 const isAtWorker = process.argv.includes("--at-worker");
 
 void test("fifty idle watches", async (t) => {
-  const [s1, edge] = await Promise.all([founder(t), startEdge(t)]);
+  const [s1, edge] = await Promise.all([firstServer(t), startEdge(t)]);
   const { token } = s1;
   await edge.deploy({ PROCONSUL_INVITATION: await s1.invite(token, "-datacenter=edge", `-worker=${edge.address}`) });
   const datacenter = isAtWorker ? "dc1" : "edge";

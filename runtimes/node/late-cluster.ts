@@ -1,7 +1,7 @@
-// A `-dev` server that finds nobody at the addresses of `retry_join` founds its own group, and two groups never merge.
-// So if an agent appears there later, and nobody has given this one any data, the command starts it afresh.
+// A `-dev` server that finds nobody at the addresses of `retry_join` bootstraps its own group, and two groups never
+// merge. So if an agent appears there later, and nobody has given this one any data, the command starts it afresh.
 import type { Agent } from "../../src/agent/agent.ts";
-import { looksForGroup } from "../../src/agent/serving/dev-founding.ts";
+import { looksForGroup } from "../../src/agent/serving/dev-bootstrap.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { canonicalTarget } from "../../src/http/canonical-path.ts";
 import type { HttpRequest } from "../../src/http/request.ts";

@@ -1,5 +1,6 @@
-// Keeps a request within its cluster. A server that returns empty may found another one, at its old address and even
-// under its old node ID. So a forwarded call names its cluster, and a caller that is refused asks who is there now.
+// Keeps a request within its cluster. A server that returns empty may bootstrap another one, at its old address and
+// even under its old node ID. So a forwarded call names its cluster, and a caller that is refused asks who is there
+// now.
 import { decode, encode } from "../codec/value.ts";
 import { readable } from "./envelope.ts";
 import { notCaughtUp, wrongServer } from "./errors.ts";

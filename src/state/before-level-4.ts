@@ -47,11 +47,11 @@ const TWINS_MS = 100;
 function relabelledDnsTokens(tokens: readonly AclToken[]): Map<string, TokenPurpose> {
   const ofAgents = tokens.filter(({ Local, NodeIdentities }) => Local && NodeIdentities?.length === 1);
   const byIndex = new Map(ofAgents.map((token) => [token.CreateIndex, token]));
-  const founders = ofAgents.filter(({ Description }) => Description.includes('", from init'));
+  const firstServers = ofAgents.filter(({ Description }) => Description.includes('", from init'));
   const found = new Map<string, TokenPurpose>();
   for (const { AccessorID, Local, TemplatedPolicies, CreateIndex, CreateTime } of tokens) {
     if (!Local || !TemplatedPolicies?.some(({ TemplateName }) => TemplateName === "builtin/dns")) continue;
-    const twin = [byIndex.get(CreateIndex), ...founders].find(
+    const twin = [byIndex.get(CreateIndex), ...firstServers].find(
       (each) => each && each.AccessorID !== AccessorID && Math.abs(each.CreateTime - CreateTime) <= TWINS_MS,
     );
     const node = twin?.NodeIdentities?.[0]?.NodeName;

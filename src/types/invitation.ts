@@ -5,7 +5,7 @@ import type { Indexed } from "./records.ts";
 export interface InvitationTerms {
   /** A server gets the key of the agents' CA, and with it everything. */
   Server: boolean;
-  /** The name of a new datacenter that the server founds, or "" to join this one. */
+  /** The name of a new datacenter that the server bootstraps, or "" to join this one. */
   Datacenter: string;
   /** The only node name that it admits, or "". */
   Node: string;

@@ -1,4 +1,5 @@
-// What the logs and `doctor` advise for a server that has founded a cluster of its own in the place of its old self.
+// What the logs and `doctor` advise for a server that has bootstrapped a cluster of its own in the place of its old
+// self.
 import { JOIN_AS_NEW } from "./join-as-new.ts";
 
 /** One sentence, without its full stop. */

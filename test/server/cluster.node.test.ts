@@ -291,8 +291,9 @@ for (const isWiped of [false, true]) {
       await cluster.until(() => empty().length === 1, "two have begun");
       const [late] = empty() as [Node];
       const rest = others(cluster, late);
-      const founders = async (node: Node): Promise<string> => text((await node.raftFiles.read("founders")) ?? utf8(""));
-      assert.equal((await founders(late)).split("\n").length, 2);
+      const seenEmpty = async (node: Node): Promise<string> =>
+        text((await node.raftFiles.read("founders")) ?? utf8(""));
+      assert.equal((await seenEmpty(late)).split("\n").length, 2);
       await late.crash();
       if (isWiped) late.wipe();
       await put(cluster, await cluster.untilLeader(rest), "a", "1");
@@ -303,7 +304,7 @@ for (const isWiped of [false, true]) {
       );
       assert.equal(complaints.length, isWiped ? 2 : 0);
       assert.equal(late.server.appliedIndex, isWiped ? 0 : cluster.leader?.server.appliedIndex);
-      assert.equal(await founders(late), "");
+      assert.equal(await seenEmpty(late), "");
     } finally {
       await cluster.stop();
     }

@@ -1,5 +1,5 @@
-// The simulated world: machines, the network between them, the operator, and virtual time. It is what faults act upon and
-// what workloads and checkers see (`Sim`).
+// The simulated world: machines, the network between them, the operator, and virtual time. It is what faults act upon
+// and what workloads and checkers see (`Sim`).
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { isVoter, makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration } from "../../src/raft/types.ts";
@@ -86,7 +86,7 @@ export class World implements Sim {
   #entryPoints: SimNode[] | null = null;
   #violation: Violation | null = null;
   /** The machines that the group begins with. */
-  readonly #founders = new Set<SimAgent>();
+  readonly #firstServers = new Set<SimAgent>();
   #machines: number;
   #ids: number;
 
@@ -351,16 +351,17 @@ export class World implements Sim {
   /** Creates the machines for the scenario's servers. */
   populate(): void {
     for (let i = 0; i < this.scenario.servers; i += 1) {
-      const founder = this.add("server");
-      founder.isReleased = this.scenario.upgradeTo !== undefined || (i === 0 && this.scenario.oldAgent === "server");
-      this.#founders.add(founder);
+      const firstServer = this.add("server");
+      firstServer.isReleased =
+        this.scenario.upgradeTo !== undefined || (i === 0 && this.scenario.oldAgent === "server");
+      this.#firstServers.add(firstServer);
     }
     if (this.scenario.witness === true) this.witness = this.make("witness");
   }
 
   /** Starts the whole cluster of the scenario. */
   begin(): void {
-    if (this.#founders.size === 0) this.populate();
+    if (this.#firstServers.size === 0) this.populate();
     const { joining } = this.scenario.settings;
     const servers = this.nodes.map(({ id, address }) => ({ id, address, voter: true }));
     const isMixed = this.nodes.some(({ isReleased }) => isReleased);
@@ -447,8 +448,8 @@ export class World implements Sim {
       readReplica: agent.isReadReplica,
       maxFormatVersion: this.scenario.upgradeTo ?? 0,
       bootstrapExpect:
-        this.scenario.expects?.[[...this.#founders].indexOf(agent)] ??
-        (settings.joining && (this.#founders.has(agent) || agent.isReadReplica) ? servers : 0),
+        this.scenario.expects?.[[...this.#firstServers].indexOf(agent)] ??
+        (settings.joining && (this.#firstServers.has(agent) || agent.isReadReplica) ? servers : 0),
       witness: this.witness === null ? null : { address: this.witness.address, token: "" },
       gossipLan: stretched({ ...gossipLan, advertiseAddress: agent.host }, gossipStretch),
       retryJoin: {

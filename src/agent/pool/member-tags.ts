@@ -41,7 +41,7 @@ const DIGEST_TAG = "ft_digest";
 export const DEV_TAG = "dev";
 
 /** The tag of a `-dev` server that has started its cluster itself, in this run. */
-export const DEV_FOUNDER_TAG = "dev_founder";
+export const DEV_BOOTSTRAPPED_TAG = "dev_founder";
 
 /** The tags of a server that wants no vote. */
 export const READ_REPLICA_TAGS: Tags = { nonvoter: "1", read_replica: "1" };

@@ -1,9 +1,9 @@
 // Polls the other servers in the LAN pool for their state. A new group builds its first configuration from the replies
 // (`bootstrap_expect`), and a leader uses them to add servers that join later.
 //
-// A group bootstraps when enough empty servers have made the same promise (founding-rule.ts). The first to notice
+// A group bootstraps when enough empty servers have made the same promise (bootstrap-rule.ts). The first to notice
 // bootstraps, and the others adopt its configuration. An empty server that a running group lists as a voter has lost
-// its disk, unless it saw all the others empty (founding-servers.ts). It gets no configuration and waits for an
+// its disk, unless it saw all the others empty (bootstrap-state.ts). It gets no configuration and waits for an
 // operator.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -17,8 +17,8 @@ import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { BUILD, CLUSTER_ID_LEVEL, LEVELS } from "../../version.ts";
 import { emptiedVoters } from "./emptied-voters.ts";
-import { agreedFounders, agreedId, counted, nextPromise, type Prospect, whyWaiting } from "./founding-rule.ts";
-import type { Founders } from "./founding-servers.ts";
+import { agreedPeers, agreedId, counted, nextPromise, type Prospect, whyWaiting } from "./bootstrap-rule.ts";
+import type { BootstrapState } from "./bootstrap-state.ts";
 import type { GroupLevel } from "./group-level.ts";
 import type { ServerCluster } from "./server-cluster.ts";
 import { type Hello, isHello, isReadReplica, unwrapped } from "./server-hello.ts";
@@ -43,7 +43,7 @@ export interface BootstrapDirectoryOptions {
   readonly strays: Pick<StrayServers, "accepts" | "check">;
   /** Returns a random UUID. */
   newId(): string;
-  readonly founders: Founders;
+  readonly bootstrapState: BootstrapState;
   readonly level: GroupLevel;
   readonly client: PeerClient;
   readonly timers: Timers;
@@ -158,7 +158,7 @@ export class BootstrapDirectory {
     this.#isAsking = true;
     await Promise.all(asked.map(ask));
     this.#silent = asked.filter(({ id }) => !answers.has(id));
-    await this.#found(mayPromise && this.mayPromise);
+    await this.#stepToBootstrap(mayPromise && this.mayPromise);
     this.#sayIfEmptied();
     this.#isAsking = false;
     if (this.#stopped) return;
@@ -169,7 +169,7 @@ export class BootstrapDirectory {
   }
 
   #description(): Hello {
-    const { server, expect, address, founders } = this.#options;
+    const { server, expect, address, bootstrapState } = this.#options;
     const { raft } = server;
     const state = !server.hasRaftState ? "empty" : raft.lastIndex === 1 && raft.term <= 1 ? "begun" : "working";
     const member = this.#options.self();
@@ -180,11 +180,11 @@ export class BootstrapDirectory {
       ownExpect: expect,
       state,
       configuration: raft.configuration,
-      first: raft.configurationIndex === 1 ? raft.configuration : founders.first,
-      knows: founders.promisedPeers.map(({ id }) => id).sort(),
+      first: raft.configurationIndex === 1 ? raft.configuration : bootstrapState.first,
+      knows: bootstrapState.promisedPeers.map(({ id }) => id).sort(),
       ...(state === "empty" && { reached: [...this.#reached] }),
       cluster: this.#options.cluster.value,
-      proposal: founders.proposal,
+      proposal: bootstrapState.proposal,
       isDev: this.#options.isDev === true && isReadReplica(member),
       hasHadLeader: raft.lastIndex > 1,
       levels: this.#options.level.own,
@@ -201,7 +201,7 @@ export class BootstrapDirectory {
     const empty = all.filter(
       ({ state, member, isDev }) => state === "empty" && (isDev === true || !isReadReplica(member)),
     );
-    const { promisedPeers } = this.#options.founders;
+    const { promisedPeers } = this.#options.bootstrapState;
     const candidates = empty.map(({ member: { id, name }, address, ownExpect, knows, reached, proposal, isDev }) => ({
       id,
       name,
@@ -223,15 +223,16 @@ export class BootstrapDirectory {
   }
 
   /** Takes the next step towards a first configuration. Rounds never overlap, so the promise changes only here. */
-  async #found(mayPromise: boolean): Promise<void> {
-    const { server, founders, log } = this.#options;
+  async #stepToBootstrap(mayPromise: boolean): Promise<void> {
+    const { server, bootstrapState, log } = this.#options;
     try {
-      if (server.raft.stableIndex > 0) await founders.forget();
+      if (server.raft.stableIndex > 0) await bootstrapState.forget();
       if (server.hasRaftState || this.#stopped) return;
       const prospect = this.#prospect();
-      await founders.add(prospect.candidates.map(({ id }) => id).filter((id) => id !== prospect.ownId));
+      await bootstrapState.add(prospect.candidates.map(({ id }) => id).filter((id) => id !== prospect.ownId));
       const promisedPeers = mayPromise ? nextPromise(prospect) : null;
-      if (promisedPeers !== null) await founders.promise(promisedPeers, founders.proposal || this.#options.newId());
+      if (promisedPeers !== null)
+        await bootstrapState.promise(promisedPeers, bootstrapState.proposal || this.#options.newId());
       await this.#bootstrap();
     } catch (error) {
       log("error", "failed to save the list of founding servers", { error });
@@ -310,11 +311,11 @@ export class BootstrapDirectory {
 
   /** Logs an error if this server lost its data. A server is never promoted to voter with an empty log. */
   #sayIfLost({ state, configuration, first, address }: Hello): void {
-    const { server, self, founders, log } = this.#options;
+    const { server, self, bootstrapState, log } = this.#options;
     const { id } = self();
     if (this.#saidLost || state !== "working" || server.hasRaftState) return;
-    // A server that joined later does not know the first configuration, so a founder must tell.
-    const mayBeYounger = first === null ? founders.promisedPeers.length > 0 : this.#isYounger(first);
+    // A server that joined later does not know the first configuration, so an initial server must tell.
+    const mayBeYounger = first === null ? bootstrapState.promisedPeers.length > 0 : this.#isYounger(first);
     if (!isVoter(configuration, id) || mayBeYounger) return;
     this.#saidLost = true;
     log(
@@ -327,14 +328,14 @@ export class BootstrapDirectory {
   }
 
   /**
-   * Reports whether this server is a founder that merely missed the bootstrap, because it was partitioned, paused or
-   * restarting. Such a server is empty but has lost no data.
+   * Reports whether this server is an initial server that merely missed the bootstrap, because it was partitioned,
+   * paused or restarting. Such a server is empty but has lost no data.
    */
   #isYounger(first: Configuration): boolean {
-    const { self, founders } = this.#options;
+    const { self, bootstrapState } = this.#options;
     const { id: own } = self();
-    // If no other founder had held an election when this disk met it, there was no vote or entry to forget.
-    const wasEarly = (id: string): boolean => founders.has(id) || this.#known.get(id)?.hello.state === "begun";
+    // If no other initial server had held an election when this disk met it, there was no vote or entry to forget.
+    const wasEarly = (id: string): boolean => bootstrapState.has(id) || this.#known.get(id)?.hello.state === "begun";
     // A sole voter cannot have missed its own bootstrap.
     if (first.servers.length < 2) return false;
     return isVoter(first, own) && first.servers.every(({ id, voter }) => voter && (id === own || wasEarly(id)));
@@ -343,7 +344,7 @@ export class BootstrapDirectory {
   async #bootstrap(): Promise<void> {
     const {
       self,
-      founders: { promisedPeers },
+      bootstrapState: { promisedPeers },
     } = this.#options;
     for (const { member, configuration, first, cluster, proposal } of this.#hellos) {
       // A server that was replaced in the promise may have begun a group that the others have given up.
@@ -353,7 +354,7 @@ export class BootstrapDirectory {
           from: member.name,
         });
     }
-    const agreed = agreedFounders(this.#prospect())?.filter(({ isDev }) => isDev !== true) ?? [];
+    const agreed = agreedPeers(this.#prospect())?.filter(({ isDev }) => isDev !== true) ?? [];
     if (!agreed.some(({ id }) => id === self().id)) return;
     const reports = [
       this.#description(),
@@ -373,11 +374,11 @@ export class BootstrapDirectory {
     message: string,
     fields: Record<string, unknown>,
   ): Promise<void> {
-    const { server, founders, cluster, log } = this.#options;
-    await founders.keepFirst(first, proposal);
+    const { server, bootstrapState, cluster, log } = this.#options;
+    await bootstrapState.keepFirst(first, proposal);
     if (this.#stopped || server.hasRaftState) return;
     log("info", message, fields);
-    server.bootstrap(cluster.founding(first, proposal, first.cluster !== undefined));
+    server.bootstrap(cluster.firstConfiguration(first, proposal, first.cluster !== undefined));
   }
 
   /**

@@ -27,7 +27,10 @@ export interface DevVoteOptions {
 
 /** Decides whether this `-dev` server wants a vote. */
 export class DevVote implements ServerPart {
-  /** Set it before the pool starts if the server has no group yet, so that no other server counts it as a founder. */
+  /**
+   * Set it before the pool starts if the server has no group yet, so that no other server counts it as an initial
+   * server.
+   */
   abstains = false;
   readonly #options: DevVoteOptions;
   readonly #log: DevLog;

@@ -15,8 +15,8 @@ import { serverAddress, splitHostPort } from "../pool/member-address.ts";
 import { catalogMember } from "../pool/member-tags.ts";
 import { ServerSeeker } from "../pool/rejoin-without-server.ts";
 import { BootstrapDirectory } from "./bootstrap-polling.ts";
-import { groupOfOne, looksForGroup } from "./dev-founding.ts";
-import { Founders } from "./founding-servers.ts";
+import { groupOfOne, looksForGroup } from "./dev-bootstrap.ts";
+import { BootstrapState } from "./bootstrap-state.ts";
 import { GroupLevel } from "./group-level.ts";
 import { ServerCluster, smallestId } from "./server-cluster.ts";
 import { StrayServers } from "./stray-servers.ts";
@@ -38,10 +38,10 @@ export class GroupForming implements ServerPart {
   readonly witness: WitnessEnlistment;
   readonly level: GroupLevel;
   /** This run of the server has started its cluster, without waiting for others. */
-  hasFounded = false;
+  hasBootstrapped = false;
   readonly #options: GroupFormingOptions;
   readonly #file: ClusterId;
-  readonly #founders: Founders;
+  readonly #bootstrapState: BootstrapState;
   readonly #seeker: ServerSeeker;
 
   constructor(options: GroupFormingOptions) {
@@ -58,7 +58,7 @@ export class GroupForming implements ServerPart {
     client.raft = cluster;
     client.cluster = () => (server.fence === null ? cluster.value : "");
     client.misdirected = (peer) => void strays.check(peer);
-    this.#founders = new Founders(platform.raftFiles ?? platform.blobs);
+    this.#bootstrapState = new BootstrapState(platform.raftFiles ?? platform.blobs);
     this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });
     const witnessLevel = (address: string): Promise<number | null> => this.witness.level(address);
     this.level = new GroupLevel({ ...options, cluster, bootId: newId(), witnessLevel });
@@ -68,7 +68,7 @@ export class GroupForming implements ServerPart {
       strays,
       newId,
       level: this.level,
-      founders: this.#founders,
+      bootstrapState: this.#bootstrapState,
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
       expect: config.readReplica ? 0 : config.bootstrapExpect,
@@ -86,7 +86,7 @@ export class GroupForming implements ServerPart {
   /** Reads what is stored, before the server starts. */
   async load(): Promise<void> {
     await this.#file.load();
-    await this.#founders.load();
+    await this.#bootstrapState.load();
     await this.strays.fence.load();
   }
 
@@ -111,7 +111,7 @@ export class GroupForming implements ServerPart {
   }
 
   /** Starts a cluster of this server alone, unless it has a log. */
-  foundAlone(): void {
+  bootstrapAlone(): void {
     const { server, config } = this.#options;
     if (!server.hasRaftState) server.bootstrap(this.#first(groupOfOne(config)));
   }
@@ -119,20 +119,20 @@ export class GroupForming implements ServerPart {
   /** Gives an ID to a first configuration on which no servers have promised. Several must all arrive at the same. */
   #first(given: Configuration): Configuration {
     const isAlone = given.servers.length === 1;
-    this.hasFounded = true;
+    this.hasBootstrapped = true;
     const id = given.cluster ?? (isAlone ? uuid(this.#options.platform.random(16)) : smallestId(given));
     const isRecorded = isAlone ? this.level.own.max >= CLUSTER_ID_LEVEL : given.cluster !== undefined;
-    return this.cluster.founding(given, id, isRecorded);
+    return this.cluster.firstConfiguration(given, id, isRecorded);
   }
 
   /** True from this server's bootstrap promise until it has a log. */
   get hasPromised(): boolean {
-    return this.#founders.promisedPeers.length > 0;
+    return this.#bootstrapState.promisedPeers.length > 0;
   }
 
   started(): void {
-    const { first, proposal } = this.#founders;
-    // A founder whose file is lost still knows the ID that was agreed.
+    const { first, proposal } = this.#bootstrapState;
+    // An initial server whose file is lost still knows the ID that was agreed.
     if (first !== null && this.cluster.value === "" && this.#options.server.hasRaftState) this.cluster.adopt(proposal);
     this.cluster.groupChanged();
     this.directory.start();

@@ -5,7 +5,7 @@ import type { MemberView } from "../../gossip/types.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";
 import { serverWithId } from "../pool/known-servers.ts";
-import { DEV_FOUNDER_TAG, DEV_TAG, isReadReplica } from "../pool/member-tags.ts";
+import { DEV_BOOTSTRAPPED_TAG, DEV_TAG, isReadReplica } from "../pool/member-tags.ts";
 import { steadiness } from "./dev-vote.ts";
 
 /** How long it waits for a successor to answer and to catch up. */
@@ -28,7 +28,7 @@ export async function passOnLastVote({ server, hasDisk, members, log }: LastVote
     (isOnlyVoter() ? group.servers : [])
       .flatMap(({ id, voter }) => (voter ? [] : (serverWithId(members(), id) ?? [])))
       .filter(({ status, tags }) => status === "alive" && (tags[DEV_TAG] !== undefined || !isReadReplica(tags)))
-      .filter(({ tags }) => !hasDisk || tags[DEV_TAG] !== "memory" || tags[DEV_FOUNDER_TAG] !== undefined)
+      .filter(({ tags }) => !hasDisk || tags[DEV_TAG] !== "memory" || tags[DEV_BOOTSTRAPPED_TAG] !== undefined)
       .sort((a, b) => steadiness(b.tags[DEV_TAG]) - steadiness(a.tags[DEV_TAG]));
   const { lastIndex } = raft;
   const startedMs = timers.now;

@@ -71,7 +71,7 @@ export class ServerCluster implements RaftCluster {
   }
 
   /** A new group's first configuration. @param isRecorded all its servers allow format version 6. */
-  founding({ servers }: Configuration, id: string, isRecorded: boolean): Configuration {
+  firstConfiguration({ servers }: Configuration, id: string, isRecorded: boolean): Configuration {
     this.#offered = id;
     return isRecorded ? { servers, cluster: id } : { servers };
   }

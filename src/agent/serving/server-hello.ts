@@ -36,7 +36,7 @@ export interface Hello {
   reached?: readonly string[];
   /** Its cluster id; "" if unknown. */
   cluster: string;
-  /** As `Founders.proposal`. */
+  /** As `BootstrapState.proposal`. */
   proposal: string;
   /** It runs with `-dev` and wants no vote, but counts towards `bootstrap_expect`. */
   isDev: boolean;

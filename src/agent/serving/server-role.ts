@@ -22,7 +22,7 @@ import type { Random } from "../../util/random.ts";
 import { userMap } from "../../util/user-map.ts";
 import { CLUSTER_TAG } from "../pool/cluster-id.ts";
 import { serverWithId } from "../pool/known-servers.ts";
-import { catalogMember, DEV_FOUNDER_TAG, isReadReplica, memberTags } from "../pool/member-tags.ts";
+import { catalogMember, DEV_BOOTSTRAPPED_TAG, isReadReplica, memberTags } from "../pool/member-tags.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, type Role } from "../role.ts";
 import type { Logger, Logs } from "../telemetry/logger.ts";
@@ -32,7 +32,7 @@ import { Wan } from "../wan/wan.ts";
 import type { Failover } from "./failover-call.ts";
 import { writeFirstAutopilot } from "./initial-autopilot-settings.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
-import { devFounding, looksForGroup } from "./dev-founding.ts";
+import { devBootstrap, looksForGroup } from "./dev-bootstrap.ts";
 import { DevVote } from "./dev-vote.ts";
 import { FormerServers } from "./former-servers.ts";
 import { HOLD_TAG } from "./group-level.ts";
@@ -159,7 +159,8 @@ export class ServerRole implements Role {
     const members = (): MemberView[] => lan.serverMembers;
     const configuration = (): Configuration => server.raft.configuration;
     server.add((this.#devVote = new DevVote({ config, configuration, members, tagsChanged: () => this.#retag() })));
-    if (looksForGroup(config)) server.add(devFounding({ ...shared, server, forming, members: () => lan.pool.members }));
+    if (looksForGroup(config))
+      server.add(devBootstrap({ ...shared, server, forming, members: () => lan.pool.members }));
   }
 
   /** The leader, to which this server forwards writes. */
@@ -339,7 +340,7 @@ export class ServerRole implements Role {
 
   get #tags(): Tags {
     const tags = Object.assign(memberTags(this.#agent.config, this.#agent.moreTags), this.#devVote?.tags);
-    if (this.#devVote !== null && this.forming.hasFounded) tags[DEV_FOUNDER_TAG] = "1";
+    if (this.#devVote !== null && this.forming.hasBootstrapped) tags[DEV_BOOTSTRAPPED_TAG] = "1";
     if (this.forming.cluster.value !== "") tags[CLUSTER_TAG] = this.forming.cluster.value;
     if (this.forming.level.own.unheld !== undefined) tags[HOLD_TAG] = "1";
     return tags;

@@ -1,6 +1,6 @@
-// A voter that returns empty may found a cluster alone, where its callers would miss keys and get locks that are held.
-// So it serves nothing but explicitly stale reads while the leader of another cluster lists it as a voter. It asks that
-// leader itself, because anybody in the pool can make the claim.
+// A voter that returns empty may bootstrap a cluster alone, where its callers would miss keys and get locks that are
+// held. So it serves nothing but explicitly stale reads while the leader of another cluster lists it as a voter. It
+// asks that leader itself, because anybody in the pool can make the claim.
 import type { Timer } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/peer-calls.ts";
 import { type ClusterIdentity, askCluster } from "../../rpc/which-cluster.ts";
@@ -69,7 +69,10 @@ export class StrayFence implements ServerPart {
     this.#options.timers.cancel(this.#timer);
   }
 
-  /** It founded its group alone, and nobody has joined since. A cluster that has had several voters is never fenced. */
+  /**
+   * It bootstrapped its group alone, and nobody has joined since. A cluster that has had several voters is never
+   * fenced.
+   */
   get #mayBeStray(): boolean {
     const { server } = this.#options;
     return server.alone && server.raft.configurationIndex === 1;

@@ -12,7 +12,7 @@ import { endingTokens } from "./end-removed-nodes-tokens.ts";
 import { learningReplicationTokens } from "./learn-replication-tokens.ts";
 import { identifyingDatacenter } from "./identify-datacenter.ts";
 import { storedReplicationToken } from "./replication-token.ts";
-import { founding } from "./first-server-bootstrap.ts";
+import { firstServerBootstrap } from "./first-server-bootstrap.ts";
 import { GlobalDnsToken } from "./global-dns-token.ts";
 import { ServerInviter } from "./issue-invitations.ts";
 import { Reception } from "./answer-join-and-renew.ts";
@@ -56,8 +56,8 @@ export async function attachServer(agent: Agent): Promise<Part> {
   server.add(endingTokens(agent));
   const watchToken = await readWatchToken(platform.blobs);
   if (watchToken !== null) agent.tokens.forWatch = (watch) => secretFor(watch, watchToken, agent.datacenter);
-  const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
-  if (isNew) server.add(await founding(agent, watchToken));
+  const isNew = (await platform.blobs.read(FILES.mayBootstrap)) !== null;
+  if (isNew) server.add(await firstServerBootstrap(agent, watchToken));
   // Any other server would form a cluster without a management token.
   agent.serverRole.forming.directory.mayPromise = false;
   const firstToken = await platform.blobs.read(FILES.awaitsAdmission);

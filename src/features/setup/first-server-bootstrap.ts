@@ -1,5 +1,5 @@
 // Starts a new group on the server where `init` ran first, and creates that server's own tokens. The permission is a
-// file that is then deleted, so a server that loses its log cannot found a second datacenter.
+// file that is then deleted, so a server that loses its log cannot create a second datacenter.
 import type { Agent } from "../../agent/agent.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { text } from "../../util/bytes.ts";
@@ -11,13 +11,13 @@ import { newToken } from "./machine-tokens.ts";
 const RETRY_MS = 1000;
 
 /** The part for a server that has the permission. */
-export async function founding(agent: Agent, watchToken: WatchToken | null): Promise<ServerPart> {
+export async function firstServerBootstrap(agent: Agent, watchToken: WatchToken | null): Promise<ServerPart> {
   const { config, platform, server, timers, log, datacenter } = agent;
   const { aclDuties } = server;
   const { tokens } = config.acl;
   const holder = { node: config.nodeName, datacenter, origin: "init" };
   const own = (["agent", "dns"] as const).map((kind) => newToken(kind, holder, platform, tokens[kind]));
-  const registrationToken = await readOwn(platform.blobs, FILES.mayFound);
+  const registrationToken = await readOwn(platform.blobs, FILES.mayBootstrap);
   const adopted = [
     ...(registrationToken === "" ? [] : [registrationAccess(config, registrationToken, platform)]),
     ...(watchToken === null ? [] : [watchAccess(config, watchToken, platform)]),
@@ -35,7 +35,7 @@ export async function founding(agent: Agent, watchToken: WatchToken | null): Pro
     // Without the file, the next start would create none of them.
     if (!aclDuties.isSetUp) throw new Error("its tokens are not stored yet");
     aclDuties.firstTokens = [];
-    await platform.blobs.delete(FILES.mayFound);
+    await platform.blobs.delete(FILES.mayBootstrap);
   };
   const step = (): void => {
     // A first server that was killed before it deleted the file may never lead again.
@@ -49,7 +49,7 @@ export async function founding(agent: Agent, watchToken: WatchToken | null): Pro
     });
   };
   return {
-    started: () => agent.serverRole.forming.foundAlone(),
+    started: () => agent.serverRole.forming.bootstrapAlone(),
     led: step,
     commandDone: step,
   };

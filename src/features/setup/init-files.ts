@@ -18,7 +18,7 @@ export const FILES = {
   /** The latest `Rotation`. It exists after the first lock-out. */
   rotation: "rotation.json",
   /** Lets this server start a new group, once. On an adopted server, it holds the token of its registrations. */
-  mayFound: "may-found",
+  mayBootstrap: "may-found",
   /** On a server from a secret, until the leader has given it its tokens. It holds the first management token. */
   awaitsAdmission: "awaits-admission",
   /** On an adopted server that had watches: a `WatchToken`. */
@@ -33,7 +33,7 @@ export const FILES = {
   rebuiltAt: "rebuilt-at",
   /** The advertised address, if it was given and the machine has had it. So it is not one behind NAT. */
   ownAddress: "own-address",
-  /** For the operator. The agent reads it only while it founds the datacenter. */
+  /** For the operator. The agent reads it only while it bootstraps the datacenter. */
   managementToken: "management.token",
   /** Exists while `init` has not finished. It holds the machine's key, so that a repeat spends no second use. */
   unfinished: "init-unfinished",
@@ -102,8 +102,8 @@ export async function secretSettings(blobs: Blobs): Promise<ConfigSource[]> {
   const sources: ConfigSource[] = [
     { name: FILES.settings, format: "json", text: await readOwn(blobs, FILES.settings) },
   ];
-  // Only the founding needs it. As a setting, it would let a deleted token use a server that has not caught up.
-  const token = (await blobs.read(FILES.mayFound)) && (await blobs.read(FILES.managementToken));
+  // Only the bootstrap needs it. As a setting, it would let a deleted token use a server that has not caught up.
+  const token = (await blobs.read(FILES.mayBootstrap)) && (await blobs.read(FILES.managementToken));
   if (token === null) return sources;
   const settings = { acl: { tokens: { initial_management: text(token).trim() } } };
   return [...sources, { name: FILES.managementToken, format: "json", text: JSON.stringify(settings) }];

@@ -39,7 +39,7 @@ export class AclDuties implements ServerPart {
   /** The initial management token is created only with the built-in records, so that a deletion is for good. */
   createsManagementOnce = false;
   /** A management token that is created with the built-in records, and is no setting. */
-  foundingManagement = "";
+  bootstrapManagement = "";
   readonly #host: AclDutiesHost;
   #isActive = false;
   #isSetUpDue = false;
@@ -126,16 +126,16 @@ export class AclDuties implements ServerPart {
   }
 
   /** The built-in records come last, so a missing first token has been deleted. A secondary copies them at any time. */
-  get #isFounded(): boolean {
+  get #isBootstrapped(): boolean {
     const { state, federation } = this.#host.server;
     if (!federation.isPrimary || state.aclPolicy(GLOBAL_MANAGEMENT_ID).value === null) return false;
     return state.aclTokenBySecret(ANONYMOUS_SECRET_ID).value !== null;
   }
 
   get #managementSecret(): string {
-    if (this.foundingManagement !== "" && !this.#isFounded) return this.foundingManagement;
+    if (this.bootstrapManagement !== "" && !this.#isBootstrapped) return this.bootstrapManagement;
     if (this.#isInitialDeleted) return "";
-    return this.createsManagementOnce && this.#isFounded ? "" : this.#host.acl.tokens.initialManagement;
+    return this.createsManagementOnce && this.#isBootstrapped ? "" : this.#host.acl.tokens.initialManagement;
   }
 
   /** "" if there is nothing to remember. A Worker keeps its secret's token itself. */
@@ -159,7 +159,7 @@ export class AclDuties implements ServerPart {
   }
 
   get #missingToken(): Unindexed<AclToken> | undefined {
-    if (this.#isFounded) return undefined;
+    if (this.#isBootstrapped) return undefined;
     return this.firstTokens.find(({ SecretID }) => this.#host.server.state.aclTokenBySecret(SecretID).value === null);
   }
 

@@ -207,7 +207,7 @@ export class HealthMonitor {
     // The leader's log grows in memory whatever its disk does. As with a follower, only what is durable counts.
     const isStuck = this.#isStuck(id, own ? raft.stableIndex : lastIndex, now) && !(own && this.#host.sleeps());
     const isFull = own && this.#host.diskFull();
-    // A founder that missed the bootstrap also counts as lost for a moment, but it has acknowledged nothing.
+    // An initial server that missed the bootstrap also counts as lost for a moment, but it has acknowledged nothing.
     const hasLost = peer?.state === "lost" && peer.match > 0 && seen.memberStatus === "alive";
     const fault = hasLost ? LOST_ENTRIES : own && isStuck && !isFull ? DISK_HANGS : null;
     const healthy = witness ? answers : this.#isHealthy(seen) && !diverged && !hasLost && !isStuck && !isFull;

@@ -99,9 +99,9 @@ export function admission(
     return { code: "conflict", message: `The invitation is for the node ${quote(Node)}: set -node` };
   // The names of a new datacenter are its own.
   if (Datacenter !== "") {
-    const isFounded = store.invitations.some((other) => other.Datacenter === Datacenter && other.UsedBy.length > 0);
+    const isCreated = store.invitations.some((other) => other.Datacenter === Datacenter && other.UsedBy.length > 0);
     const message = `Another invitation has founded ${quote(Datacenter)}. If that server is gone, delete that invitation`;
-    return isFounded ? { code: "conflict", message } : null;
+    return isCreated ? { code: "conflict", message } : null;
   }
   if (!store.hasNode(node) && !store.invitations.some((other) => holdsName(other, node, nowMs))) return null;
   return { code: "conflict", message: `The node name ${quote(node)} is taken: choose another with -node` };

@@ -14,7 +14,7 @@ test("a server that appears just as bootstrap polling ends is still polled", asy
     server: { hasRaftState: true, leading: false, raft },
     cluster: { value: "" },
     level: { own: {} },
-    founders: { promisedPeers: [], first: null },
+    bootstrapState: { promisedPeers: [], first: null },
     client: { call: (peer: Peer) => (asked.push(peer.id), Promise.reject(new Error("later"))) },
     timers: time.timers,
     self() {

@@ -160,7 +160,7 @@ for (const [mix, wanted] of [
   test(`the servers "${mix}" are enough for bootstrap_expect, and -dev gets no vote`, async (t) =>
     assert.equal(votes(await started(t, mix, 3)), wanted));
 
-test("a -dev server that has been counted founds no cluster of its own while it is cut off", async (t) => {
+test("a -dev server that has been counted bootstraps no cluster of its own while it is cut off", async (t) => {
   const cluster = await started(t, "real real memory", 3, 0);
   const dev = cluster.nodes[2]!;
   await cluster.until(() => cluster.nodes[0]!.server.hasRaftState, "the group begins");

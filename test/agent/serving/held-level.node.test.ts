@@ -64,7 +64,7 @@ for (const size of [1, 3]) {
   });
 
   for (const limit of [1, 4, 5])
-    test(`a hold at ${limit} on one of ${size} founders keeps format 5, until it is lifted`, async (t) => {
+    test(`a hold at ${limit} on one of ${size} initial servers keeps format 5, until it is lifted`, async (t) => {
       const { cluster, leader } = await start(t, size, [], {
         configOf: ({ name }) => ({ maxFormatVersion: name === `s${size}` ? limit : 0 }),
       });
@@ -96,7 +96,7 @@ test("a hold outlasts its server's removal by autopilot, until that server has l
   await cluster.until(() => leader.server.state.level === 6, "format 6", 15_000);
 });
 
-test("founders beside one of 0.7.0 agree on the ID, and start below format 6", async (t) => {
+test("initial servers beside one of 0.7.0 agree on the ID, and start below format 6", async (t) => {
   const { cluster } = await start(t, 3, ["s2"]);
   await cluster.advance(15_000);
   assert.equal(new Set(cluster.nodes.map(idOf)).size, 1);

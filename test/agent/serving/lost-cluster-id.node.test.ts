@@ -9,7 +9,7 @@ import { Cluster, type Node } from "../../server/cluster.ts";
 const HELLO_PATH = "/rpc/1/hello";
 const idOf = (node: Node): string => node.running!.agent.serverRole.forming.cluster.value;
 
-/** Three founders, and a server that joined them later. Calls to the paths in `lost` never arrive. */
+/** Three initial servers, and a server that joined them later. Calls to the paths in `lost` never arrive. */
 async function grown(t: TestContext, maxFormatVersion = 5) {
   const cluster = await Cluster.startByJoin(3, { config: { maxFormatVersion } });
   t.after(() => cluster.stop());

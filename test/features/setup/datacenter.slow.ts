@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { loadPki } from "../../../src/features/ca/pki/index.ts";
 import { AgentAuthority } from "../../../src/features/setup/agent-ca.ts";
 import { formatInvitation, parseInvitation } from "../../../src/features/setup/invitation-text.ts";
-import { founder, Machine } from "./machines.ts";
+import { firstServer, Machine } from "./machines.ts";
 import { assertUnlessBusy } from "../../support/time-bounds.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -23,7 +23,7 @@ const isVoters = (machine: Machine, token: string, count: number) => async () =>
   count;
 
 test("servers and client agents on Node, Bun and Deno join by invitation, and DNS finds a service", async (t) => {
-  const s1 = await founder(t);
+  const s1 = await firstServer(t);
   const { token } = s1;
   const forServers = await s1.invite(token, "-server", "-uses=2");
   const forClients = await s1.invite(token, "-uses=3");
@@ -163,7 +163,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
 });
 
 test("`init` refuses bad input without changing files or consuming the invitation", async (t) => {
-  const s1 = await founder(t, "deno");
+  const s1 = await firstServer(t, "deno");
   const { token } = s1;
   const machine = await Machine.create(t, "c1");
   const invitation = await s1.invite(token);
@@ -215,7 +215,7 @@ test("`init` refuses bad input without changing files or consuming the invitatio
 });
 
 test("a container joins with PROCONSUL_INVITATION, and restarts without the variable", async (t) => {
-  const s1 = await founder(t, "bun");
+  const s1 = await firstServer(t, "bun");
   const container = await Machine.create(t, "box", "bun");
   container.start(container.flags, { PROCONSUL_INVITATION: await s1.invite(s1.token) });
   await container.untilNodes(s1.token, ["box", "s1"]);
@@ -225,7 +225,7 @@ test("a container joins with PROCONSUL_INVITATION, and restarts without the vari
 });
 
 test("a second datacenter that joins by invitation replicates tokens and can invite its own agents", async (t) => {
-  const s1 = await founder(t);
+  const s1 = await firstServer(t);
   const { token } = s1;
   const far = await Machine.create(t, "s1", "bun");
   const client = await Machine.create(t, "c1");

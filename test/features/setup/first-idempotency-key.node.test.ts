@@ -2,7 +2,7 @@
 // Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { founder, Machine } from "./machines.ts";
+import { firstServer, Machine } from "./machines.ts";
 
 test("a repeated increment counts once at -dev", async (t) => {
   const machine = await Machine.create(t, "s1");
@@ -12,7 +12,7 @@ test("a repeated increment counts once at -dev", async (t) => {
 });
 
 test("a repeated increment counts once after init", async (t) => {
-  const machine = await founder(t);
+  const machine = await firstServer(t);
   await assertCountsOnce(machine, machine.token);
 });
 

@@ -4,11 +4,11 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { inTime } from "../../support/time-bounds.ts";
-import { founder, Machine } from "./machines.ts";
+import { firstServer, Machine } from "./machines.ts";
 
 /** A server and two client agents. */
 async function datacenter(t: TestContext) {
-  const s1 = await founder(t);
+  const s1 = await firstServer(t);
   const { token } = s1;
   const clients = [await Machine.create(t, "c1"), await Machine.create(t, "c2")];
   const save = async (words: string): Promise<void> => {

@@ -11,10 +11,10 @@ import { gunzipSync } from "node:zlib";
 import { KEY_HEADER, parseWorkerInvitation, TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
 import type { RuntimeName } from "../../system/conformance/agent-process.ts";
 import { type Edge, startEdge } from "./edge.ts";
-import { founder, type Machine } from "./machines.ts";
+import { firstServer, type Machine } from "./machines.ts";
 
 async function setUp(t: TestContext, runtime: RuntimeName, bindings = {}) {
-  const [s1, edge] = await Promise.all([founder(t, runtime), startEdge(t, bindings)]);
+  const [s1, edge] = await Promise.all([firstServer(t, runtime), startEdge(t, bindings)]);
   /** Repeats a request until it has this status. */
   const ask = async (
     side: Machine | Edge,

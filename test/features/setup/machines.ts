@@ -191,7 +191,7 @@ export class Machine {
 }
 
 /** The first server of a new datacenter, once it leads. */
-export async function founder(t: TestContext, runtime: RuntimeName = "node"): Promise<Machine> {
+export async function firstServer(t: TestContext, runtime: RuntimeName = "node"): Promise<Machine> {
   const machine = await Machine.create(t, "s1", runtime);
   await machine.setUp();
   await machine.untilNodes(machine.token, ["s1"]);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { startAgent } from "../../../runtimes/node/index.ts";
 import { formatInvitation, parseInvitation } from "../../../src/features/setup/invitation-text.ts";
 import { startTestAgent } from "../../support/agent.ts";
-import { founder, Machine } from "./machines.ts";
+import { firstServer, Machine } from "./machines.ts";
 
 /** Starts `agent`, which must end by itself. */
 async function refuses(machine: Machine, words: string[], invitation: string | null, said: RegExp): Promise<void> {
@@ -17,7 +17,7 @@ async function refuses(machine: Machine, words: string[], invitation: string | n
 }
 
 test("setup: the first server and joining machines refuse invalid invitations", async (t) => {
-  const s1 = await founder(t, "bun");
+  const s1 = await firstServer(t, "bun");
   const { token } = s1;
   const invitation = await s1.invite(token);
   const foreign = formatInvitation({ ...parseInvitation(invitation), authorityHash: new Uint8Array(32) });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Report } from "../../../src/doctor/build-report.ts";
-import { founder, Machine } from "./machines.ts";
+import { firstServer, Machine } from "./machines.ts";
 
 const type = (machine: Machine, token: string, line: string) =>
   machine.run(line.split(" ").slice(1), { env: { CONSUL_HTTP_TOKEN: token } });
@@ -31,7 +31,7 @@ async function renamed(machine: Machine, token: string, ...flags: string[]): Pro
 }
 
 test("one of three servers: `doctor` names the cause, and its remedy leaves no trace of the name", async (t) => {
-  const s1 = await founder(t);
+  const s1 = await firstServer(t);
   const s2 = await Machine.create(t, "s2");
   const s3 = await Machine.create(t, "s3");
   const { token } = s1;
@@ -59,7 +59,7 @@ test("one of three servers: `doctor` names the cause, and its remedy leaves no t
 });
 
 test("a single server: the same, by an edit of init.hcl, and on a machine from an earlier version", async (t) => {
-  const s1 = await founder(t);
+  const s1 = await firstServer(t);
   const file = `${s1.configDir}/init.hcl`;
   const settings = `${s1.dataDir}/init-settings.json`;
   const written = readFileSync(file, "utf8");

@@ -31,7 +31,7 @@ export async function datacenter(
   const options: TestAgentOptions = { settings, blobs, seed: started, startMs, ...more };
   if (kind === "init") {
     await blobs.write(FILES.authority, utf8(await newAuthority(new TestPlatform({ startMs }))));
-    await blobs.write(FILES.mayFound, utf8(""));
+    await blobs.write(FILES.mayBootstrap, utf8(""));
     await blobs.write(FILES.managementToken, utf8(`${owner}\n`));
     for (const [name, content] of Object.entries(files)) await blobs.write(name, utf8(content));
     options.config = { ...options.config, tls: { ...testConfig(options).tls, isManaged: true } };

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startEdge } from "./edge.ts";
-import { founder } from "./machines.ts";
+import { firstServer } from "./machines.ts";
 
 test("a move of the primary to an invited Worker warns, and is carried out", async (t) => {
-  const [s1, edge] = await Promise.all([founder(t, "node"), startEdge(t)]);
+  const [s1, edge] = await Promise.all([firstServer(t, "node"), startEdge(t)]);
   await edge.deploy({ PROCONSUL_INVITATION: await s1.invite(s1.token, "-datacenter=edge", `-worker=${edge.address}`) });
   const move = (line: string, env = {}) =>
     s1.run(`operator primary move ${line}`.split(" "), { env: { CONSUL_HTTP_TOKEN: s1.token, ...env } });

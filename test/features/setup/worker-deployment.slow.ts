@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startEdge } from "./edge.ts";
-import { founder } from "./machines.ts";
+import { firstServer } from "./machines.ts";
 
 test("the first request after a deployment reaches the machines", async (t) => {
-  const [s1, edge] = await Promise.all([founder(t, "node"), startEdge(t)]);
+  const [s1, edge] = await Promise.all([firstServer(t, "node"), startEdge(t)]);
   await edge.deploy({ PROCONSUL_INVITATION: await s1.invite(s1.token, "-datacenter=edge", `-worker=${edge.address}`) });
   const write = () => edge.api("PUT", "kv/a?dc=dc1", s1.token, {});
   await edge.until("it is linked", async () => (await write()).status === 200);

@@ -8,7 +8,7 @@ import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { runCli } from "../../support/commands.ts";
 import "../../support/environment.ts";
 import { temporaryDir } from "../../support/eventually.ts";
-import { founder, Machine } from "../setup/machines.ts";
+import { firstServer, Machine } from "../setup/machines.ts";
 
 const page = readFileSync(new URL("../../../docs/plan-apply.md", import.meta.url), "utf8");
 const blocks = (language) =>
@@ -68,8 +68,8 @@ test("the manual leads from a dump to an applied change, with the rights that it
 });
 
 test("the manual's workflow plans without secrets, and applies that plan, in datacenters from init", async (t) => {
-  const staging = await founder(t);
-  const production = await founder(t);
+  const staging = await firstServer(t);
+  const production = await firstServer(t);
   const [reading, applying] = blocks("hcl");
   const tokenFor = async (machine, name, rules) => {
     const env = { CONSUL_HTTP_TOKEN: machine.token };

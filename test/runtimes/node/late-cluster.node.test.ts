@@ -26,7 +26,7 @@ async function put(agent: AgentProcess, path: string, body: string): Promise<voi
   assert.equal((await fetch(`${agent.base}/v1/${path}`, { method: "PUT", body })).status, 200);
 }
 
-/** The early agent has founded its own group when this returns. */
+/** The early agent has bootstrapped its own group when this returns. */
 async function early(t: TestContext, runtime: RuntimeName) {
   const found = await freePorts(5);
   const names = ["http", "dns", "server", "serf-lan", "serf-wan"];

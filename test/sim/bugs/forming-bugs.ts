@@ -1,12 +1,12 @@
 // Bugs with which empty servers form two clusters.
 import type { Bug } from "./bug.ts";
 
-const RULE = "src/agent/serving/founding-rule.ts";
+const RULE = "src/agent/serving/bootstrap-rule.ts";
 
 export const FORMING_BUGS: readonly Bug[] = [
   {
     name: "promise-shrinks",
-    what: "a server that loses sight of the other founders founds a group with new ones, as version 0.4.0 did",
+    what: "a server that loses sight of the other initial servers bootstraps a group with new ones, as version 0.4.0 did",
     forming: true,
     edits: [{ file: RULE, find: "[...absent, ...chosen", replace: "[...chosen" }],
   },
@@ -16,7 +16,7 @@ export const FORMING_BUGS: readonly Bug[] = [
     forming: true,
     edits: [
       {
-        file: "src/agent/serving/founding-servers.ts",
+        file: "src/agent/serving/bootstrap-state.ts",
         find: "JSON.stringify(next)",
         replace: "JSON.stringify({ ...next, pledge: [] })",
       },

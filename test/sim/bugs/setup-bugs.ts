@@ -116,7 +116,7 @@ export const SETUP_BUGS: readonly Bug[] = [
     "first-token-returns",
     "the first server creates the token from init again when it leads",
     "src/server/acl/initialize-and-reap-tokens.ts",
-    "this.createsManagementOnce && this.#isFounded",
+    "this.createsManagementOnce && this.#isBootstrapped",
     "false",
   ),
 ];

@@ -49,7 +49,7 @@ export class Machine {
 
   /**
    * Runs `init` once.
-   * @param invitation null founds the datacenter
+   * @param invitation null bootstraps the datacenter
    * @param welcomed gets each welcome that arrives, even if the process is killed afterwards
    */
   init(invitation: string | null, killedAfterMs: number | null, welcomed: (welcome: Welcome) => void): Promise<Ending> {

@@ -35,7 +35,7 @@ export class SecureSite {
   readonly #enrolling = new Set<Machine>();
   /** The time that has been skipped. */
   #skippedMs = 0;
-  #isFounded = false;
+  #isBootstrapped = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -86,14 +86,14 @@ export class SecureSite {
       if (wrongClocks === 0) agent.clock.setWall(this.wallMs);
   }
 
-  /** Sets a machine up, however long that takes, and then starts its agent. The first one founds the datacenter. */
+  /** Sets a machine up, however long that takes, and then starts its agent. The first one bootstraps the datacenter. */
   async enrol(machine: Machine): Promise<void> {
     if (this.#enrolling.has(machine)) return;
     this.#enrolling.add(machine);
     const world = this.#world;
     const { agent } = machine;
-    if (!this.#isFounded) {
-      this.#isFounded = true;
+    if (!this.#isBootstrapped) {
+      this.#isBootstrapped = true;
       const ending = await machine.init(null, null, () => {});
       if (ending !== "done") world.found("no error is thrown", `the first init failed: ${String(ending)}`);
     }

@@ -8,7 +8,7 @@ import type { Day } from "./day.ts";
 import { byHand, configure, restartWith, says, untilLeader } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
-const FOUNDER = "server = true\nbootstrap = true\n";
+const BOOTSTRAPS = "server = true\nbootstrap = true\n";
 const keyOf = (letter: string): string => `encrypt = "${btoa(letter.repeat(32))}"\n`;
 
 /** Repeats a `join` until it fails with one message, and the other side has logged another. Such lines are rationed. */
@@ -51,7 +51,7 @@ async function between(site: Site, to: string, meddle: Meddle, body: (address: s
 async function wrongAddresses(site: Site, a: Machine, b: Machine): Promise<void> {
   await restartWith(site, b, "");
   await fails(site, b, a.host, /connection refused/);
-  await restartWith(site, a, FOUNDER);
+  await restartWith(site, a, BOOTSTRAPS);
   await untilLeader(a);
   await fails(site, b, `${a.host}:8302`, /the peer does not serve this gossip pool/);
   const strangers: [Meddle, RegExp][] = [
@@ -69,7 +69,7 @@ async function wrongAddresses(site: Site, a: Machine, b: Machine): Promise<void>
 }
 
 async function wrongKeys(site: Site, a: Machine, b: Machine): Promise<void> {
-  await restartWith(site, a, FOUNDER + keyOf("a"));
+  await restartWith(site, a, BOOTSTRAPS + keyOf("a"));
   await fails(site, b, a.host, /this agent takes encrypted calls only/, [a, /a call in the clear/]);
   await fails(site, a, b.host, /but this agent has one/);
   await restartWith(site, b, keyOf("b"));
@@ -88,11 +88,11 @@ async function wrongKeys(site: Site, a: Machine, b: Machine): Promise<void> {
 }
 
 async function wrongClusters(site: Site, a: Machine, b: Machine): Promise<void> {
-  await restartWith(site, b, FOUNDER);
+  await restartWith(site, b, BOOTSTRAPS);
   await untilLeader(b);
   await fails(site, b, a.host, /is in a different cluster from/);
   const renamed = (seed: string): string =>
-    `${FOUNDER}datacenter = "dc2"\nretry_join_wan = ["${seed}"]\nretry_interval_wan = "1s"`;
+    `${BOOTSTRAPS}datacenter = "dc2"\nretry_join_wan = ["${seed}"]\nretry_interval_wan = "1s"`;
   await restartWith(site, b, renamed(`${a.host}:8301`));
   await says(b, /an address cannot be joined, will keep trying.*does not serve this gossip pool/);
   // A client agent of this version never calls the WAN pool. So the server's tag is changed on the way.

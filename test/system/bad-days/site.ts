@@ -20,7 +20,9 @@ const APP_ADDRESS = "10.1.2.3";
 const run = promisify(execFile);
 
 export interface Layout {
-  /** The machines that are set up. A name that begins with "s" is a server's, and the first founds the datacenter. */
+  /**
+   * The machines that are set up. A name that begins with "s" is a server's, and the first bootstraps the datacenter.
+   */
   readonly machines: readonly string[];
   /** How many more machines `add` may make. */
   readonly spare?: number;
@@ -67,16 +69,16 @@ export class Site {
     await site.#serveSystemCommands();
     if (layout.smallDisks) await site.#holdMounts();
     const [first, ...others] = layout.machines;
-    const founder = await site.add(first!);
-    await site.init(founder);
-    site.token = (await site.type(founder, `cat ${founder.dataDir}/management.token`)).trim();
-    site.start(founder);
-    await founder.untilNodes(site.token, [founder.name]);
+    const firstServer = await site.add(first!);
+    await site.init(firstServer);
+    site.token = (await site.type(firstServer, `cat ${firstServer.dataDir}/management.token`)).trim();
+    site.start(firstServer);
+    await firstServer.untilNodes(site.token, [firstServer.name]);
     for (const name of others) await site.join(await site.add(name));
     await site.untilWhole();
     const app = { Node: "outside", Address: APP_ADDRESS, Service: { Service: "app", Port: 80 } };
-    assert.equal((await founder.api("PUT", "catalog/register", site.token, app)).status, 200);
-    await site.type(founder, "proconsul kv put app/colour red");
+    assert.equal((await firstServer.api("PUT", "catalog/register", site.token, app)).status, 200);
+    await site.type(firstServer, "proconsul kv put app/colour red");
     return site;
   }
 

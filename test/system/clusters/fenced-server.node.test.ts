@@ -1,5 +1,5 @@
-// The first of three servers returns empty, and founds a cluster alone. While the leader of the others lists it as a
-// voter, nobody may take it for the cluster.
+// The first of three servers returns empty, and bootstraps a cluster alone. While the leader of the others lists it as
+// a voter, nobody may take it for the cluster.
 // Runner: 1 core
 import assert from "node:assert/strict";
 import { describe, test, type TestContext } from "node:test";
@@ -13,7 +13,7 @@ const APPS = 12;
 /** Otherwise autopilot removes the lost server, at a time of its own choosing. */
 const KEEP_DEAD = ["-hcl", "autopilot { cleanup_dead_servers = false }"];
 
-describe("a server that has founded a cluster alone, while another counts on it", { concurrency: 2 }, () => {
+describe("a server that has bootstrapped a cluster alone, while another counts on it", { concurrency: 2 }, () => {
   const options = { timeout: HUNG_MS };
   test("is fenced with a new node ID, until the other cluster removes it", options, async (t) => {
     const scene = await loseFirst(t);

@@ -1,5 +1,5 @@
-// As in many tutorials, the first of three servers has -bootstrap-expect=1, and all agents join it. If it returns with an
-// empty disk, it founds another cluster at the same address.
+// As in many tutorials, the first of three servers has -bootstrap-expect=1, and all agents join it. If it returns with
+// an empty disk, it bootstraps another cluster at the same address.
 // Runner: 1 core
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";

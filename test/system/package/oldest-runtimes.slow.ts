@@ -60,7 +60,7 @@ describe("the oldest runtimes", { concurrency: 2 }, () => {
   });
 
   for (const [runtime, version] of OLDEST)
-    test(`${runtime} ${version} founds and joins a secure datacenter, and serves HTTPS, gRPC and DNS over TLS`, async (t) => {
+    test(`${runtime} ${version} bootstraps and joins a secure datacenter, and serves HTTPS, gRPC and DNS over TLS`, async (t) => {
       const server = await machineOn(t, "s1", runtime, version);
       const [grpc, dnsTls] = (await freePorts(2)) as [number, number];
       assert.equal((await server.init()).code, 0);
@@ -152,19 +152,19 @@ describe("the oldest runtimes", { concurrency: 2 }, () => {
     await refused(["init", `-config-dir=${machine.configDir}`, ...machine.flags], needs("A secure datacenter"));
     assert.ok(!existsSync(machine.configDir) && !existsSync(machine.dataDir));
 
-    const founder = await Machine.create(t, "s2");
-    await founder.setUp();
-    await founder.untilNodes(founder.token, ["s2"]);
-    const PROCONSUL_INVITATION = await founder.invite(founder.token);
+    const firstServer = await Machine.create(t, "s2");
+    await firstServer.setUp();
+    await firstServer.untilNodes(firstServer.token, ["s2"]);
+    const PROCONSUL_INVITATION = await firstServer.invite(firstServer.token);
     await refused(["agent", ...machine.flags], needs("A secure datacenter"), { PROCONSUL_INVITATION });
     // As a client, it can use HTTPS.
-    const secure = [`-http-addr=https://127.0.0.1:${founder.ports.https}`, `-token=${founder.token}`];
-    const listed = await machine.run(["members", ...secure, `-ca-file=${founder.configDir}/tls/agent-ca.pem`]);
+    const secure = [`-http-addr=https://127.0.0.1:${firstServer.ports.https}`, `-token=${firstServer.token}`];
+    const listed = await machine.run(["members", ...secure, `-ca-file=${firstServer.configDir}/tls/agent-ca.pem`]);
     assert.match(listed.out, /^s2 /m, listed.err);
-    await founder.kill();
-    await refused(["agent", `-config-dir=${founder.configDir}`], needs("TLS between agents"));
-    await refused(["validate", founder.configDir], needs("TLS between agents"));
-    assert.equal((await machine.run(["validate", "-skip-certificates", founder.configDir])).code, 0);
+    await firstServer.kill();
+    await refused(["agent", `-config-dir=${firstServer.configDir}`], needs("TLS between agents"));
+    await refused(["validate", firstServer.configDir], needs("TLS between agents"));
+    assert.equal((await machine.run(["validate", "-skip-certificates", firstServer.configDir])).code, 0);
 
     const config = { ports: { https: machine.ports.https }, tls: { https: { cert_file: "a.pem", key_file: "b.pem" } } };
     await refused(["agent", ...machine.flags, configure(machine, config)], needs("ports.https"));

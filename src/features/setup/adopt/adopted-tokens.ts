@@ -10,7 +10,9 @@ import { utf8, uuid } from "../../../util/bytes.ts";
 import type { SigningHost } from "../agent-ca.ts";
 import type { WatchToken } from "./watch-token.ts";
 
-/** A token with a policy of its own. The policy's ID comes from the node's, so a founding that starts over finds it. */
+/**
+ * A token with a policy of its own. The policy's ID comes from the node's, so a bootstrap that starts over finds it.
+ */
 export interface AdoptedAccess {
   readonly policy: Unindexed<AclPolicy>;
   readonly token: Unindexed<AclToken>;
@@ -66,7 +68,7 @@ function accessBy(
 
 /**
  * The tokens that its adoption gave to a node. The store records no purpose for them, so their description or their
- * policy's tells. A clone has those too, but only the founding makes tokens before the built-in policies.
+ * policy's tells. A clone has those too, but only the bootstrap makes tokens before the built-in policies.
  */
 export function adoptedTokensOf(state: StateStore, node: string): AclToken[] {
   const namesNode = (record: { readonly Description: string } | null): boolean => {

@@ -13,7 +13,7 @@ import { FILES, parseOwn } from "../init-files.ts";
 /** What its file holds. */
 export interface WatchToken {
   readonly secret: string;
-  /** Those of the policy that the founding creates. */
+  /** Those of the policy that the bootstrap creates. */
   readonly rules: string;
   /** The watches that use it, by `subjectOf`. */
   readonly subjects: readonly string[];

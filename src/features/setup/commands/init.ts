@@ -95,7 +95,7 @@ data or keys.`,
     const join = config.retryJoin.addresses;
     const isReadReplica = flags.bool("read-replica");
     const request = { config, ports, advertise, configDir, invitation, join, isReadReplica };
-    const setUp = flags.bool("adopt") ? adopting : flags.has("rebuild") ? rebuilding : invitation ? joining : founding;
+    const setUp = flags.bool("adopt") ? adopting : flags.has("rebuild") ? rebuilding : invitation ? joining : creating;
     printNextSteps(call, request, await setUp(call, request, host));
     return 0;
   },
@@ -133,7 +133,7 @@ type SetUp = (call: Invocation, request: InitRequest, host: Installer) => Promis
 
 const tokenFile = ({ dataDir }: AgentConfig): string => `${dataDir}/${FILES.managementToken}`;
 
-const founding: SetUp = async (call, request, host) => {
+const creating: SetUp = async (call, request, host) => {
   const { AGENT_FILE, initialize } = await import("../init/initialize.ts");
   const machine = await initialize(request, host, call.io);
   call.print(`Wrote ${request.configDir}/${AGENT_FILE} and the keys of datacenter ${machine.datacenter}.`);

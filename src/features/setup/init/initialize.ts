@@ -29,11 +29,11 @@ export interface InitRequest extends Pick<
 > {
   /** An absolute path, like `config.dataDir`. */
   readonly configDir: string;
-  /** Null founds a new datacenter. */
+  /** Null creates a new datacenter. */
   readonly invitation: InvitationText | null;
   /** Entries for `retry_join` in init.hcl. */
   readonly join?: readonly string[];
-  /** Without an invitation: brings this datacenter back, instead of founding one. */
+  /** Without an invitation: brings this datacenter back, instead of creating one. */
   readonly rebuild?: Rebuild | undefined;
 }
 
@@ -76,7 +76,7 @@ export async function initialize(
     const kept: KeptCertificate = { ...welcome.certificate, key, servers: invitation?.servers ?? [] };
     await host.write(inData(FILES.certificate), JSON.stringify(kept), SECRET);
   }
-  if (founds(first, welcome) && !rebuilt) await host.write(inData(FILES.mayFound), "", SECRET);
+  if (createsDatacenter(first, welcome) && !rebuilt) await host.write(inData(FILES.mayBootstrap), "", SECRET);
   const machine = await writeSettings(first, welcome, { settings: rebuilt?.settings }, host, clock);
   await host.remove(inData(FILES.unfinished));
   return machine;
@@ -110,7 +110,7 @@ export async function writeAdopted(
   clock: SigningHost,
 ): Promise<Machine> {
   const welcome = await newKeys(first, host, clock);
-  await host.write(`${first.config.dataDir}/${FILES.mayFound}`, registrationToken, SECRET);
+  await host.write(`${first.config.dataDir}/${FILES.mayBootstrap}`, registrationToken, SECRET);
   return writeSettings(
     first,
     welcome,
@@ -120,7 +120,8 @@ export async function writeAdopted(
   );
 }
 
-const founds = ({ invitation }: InitRequest, { datacenter }: Welcome): boolean => datacenter !== invitation?.datacenter;
+const createsDatacenter = ({ invitation }: InitRequest, { datacenter }: Welcome): boolean =>
+  datacenter !== invitation?.datacenter;
 
 /** Makes the keys of a new datacenter, and writes those that a `Welcome` does not hold. */
 async function newKeys({ config, caFile, datacenter }: Machine, host: Installer, clock: SigningHost): Promise<Welcome> {
@@ -148,23 +149,23 @@ export async function writeSettings(
   clock: SigningHost,
 ): Promise<Machine> {
   const inData = (name: string): string => `${first.config.dataDir}/${name}`;
-  const isFounder = founds(first, welcome);
+  const isFirstServer = createsDatacenter(first, welcome);
   const { server, members, primaryDatacenter } = welcome;
   const machine: Machine = {
     ...first,
     isServer: server !== null,
     // Only the answer tells what the invitation was for.
-    isReadReplica: first.isReadReplica === true && server !== null && !isFounder,
+    isReadReplica: first.isReadReplica === true && server !== null && !isFirstServer,
     hasMesh: welcome.hasMesh,
     ports: { ...(welcome.grpcPort !== undefined && { grpc: welcome.grpcPort }), ...first.ports },
     datacenter: welcome.datacenter,
     primaryDatacenter,
-    ...(isFounder ? { joinWan: members } : { join: [...first.join, ...members] }),
+    ...(isFirstServer ? { joinWan: members } : { join: [...first.join, ...members] }),
   };
   checked(machine, host);
-  // A founder creates these two once it leads.
+  // A first server creates these two once it leads.
   const tokens = {
-    ...(isFounder && { agent: uuid(clock.random(16)), dns: uuid(clock.random(16)) }),
+    ...(isFirstServer && { agent: uuid(clock.random(16)), dns: uuid(clock.random(16)) }),
     ...welcome.tokens,
     ...more.tokens,
   };

@@ -2,7 +2,7 @@
 import { tokenHash } from "../../../acl/hash.ts";
 import { managementToken } from "../../../acl/new-token.ts";
 import type { ServerSeed } from "../../../cli/io.ts";
-import { groupOfOne } from "../../../agent/serving/dev-founding.ts";
+import { groupOfOne } from "../../../agent/serving/dev-bootstrap.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { nameOf } from "../../../server/snapshots/snapshot-file-names.ts";
 import type { Command } from "../../../state/command.ts";

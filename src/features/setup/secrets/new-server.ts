@@ -23,7 +23,7 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
   const { directory } = agent.serverRole.forming;
   const stopping = new AbortController();
   const { signal } = stopping;
-  server.aclDuties.foundingManagement = managementToken;
+  server.aclDuties.bootstrapManagement = managementToken;
 
   const search = async (): Promise<void> => {
     for (let said = ""; !server.hasRaftState && !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {

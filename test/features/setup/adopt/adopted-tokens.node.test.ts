@@ -10,7 +10,7 @@ import { datacenter } from "../secured.ts";
 async function adopted(t: TestContext) {
   const secrets = [crypto.randomUUID(), crypto.randomUUID()] as const;
   const watchToken = { secret: secrets[1], rules: 'key "a" { policy = "read" }', subjects: [] };
-  const files = { [FILES.mayFound]: secrets[0], [FILES.watchToken]: JSON.stringify(watchToken) };
+  const files = { [FILES.mayBootstrap]: secrets[0], [FILES.watchToken]: JSON.stringify(watchToken) };
   const dc = await datacenter(t, "init", {}, files);
   assert.deepEqual(await dc.valid(...secrets), [true, true]);
   return { dc, secrets, agent: dc.agent.running.agent };

@@ -55,8 +55,8 @@ test("a start that could not be safe is refused, and leaves no data", async (t) 
     assert.match(err, message);
     assert.ok(![word.slice(0, 40), fleet.token].some((secret) => (out + err).includes(secret)), err);
   }
-  const founding = await machine.run(["init", `-config-dir=${machine.configDir}`, ...machine.flags], { env: server });
-  assert.match(founding.err, /init would create a datacenter with other keys/);
+  const creating = await machine.run(["init", `-config-dir=${machine.configDir}`, ...machine.flags], { env: server });
+  assert.match(creating.err, /init would create a datacenter with other keys/);
 
   mkdirSync(join(machine.dataDir, "raft"), { recursive: true });
   assert.match((await machine.run(["agent", ...serving], { env: server })).err, /has been set up before/);

@@ -1,7 +1,7 @@
 // Servers with any mix of `bootstrap_expect` form one cluster, or say what they wait for.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { whyWaiting } from "../../../src/agent/serving/founding-rule.ts";
+import { whyWaiting } from "../../../src/agent/serving/bootstrap-rule.ts";
 import { createAgent } from "../../../src/index.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
@@ -99,7 +99,7 @@ async function untilBegun(cluster: Cluster, count: number): Promise<[Node, Node,
   return three.sort((a, b) => Number(b.server.hasRaftState) - Number(a.server.hasRaftState)) as [Node, Node, Node];
 }
 
-test("a founder that missed the bootstrap founds no second cluster, even after a restart", async (t) => {
+test("an initial server that missed the bootstrap bootstraps no second cluster, even after a restart", async (t) => {
   const cluster = machines(t, "3 3 3 3 3");
   const [one, two, late] = await untilBegun(cluster, 2);
   cluster.cut([one, two]);
@@ -135,7 +135,7 @@ test("a server that went away before there were enough is not waited for", async
   await untilOne(cluster, cluster.nodes.slice(1));
 });
 
-test("a server that answers but cannot call the others is named, and its replacement founds the cluster", async (t) => {
+test("a server that answers but cannot call the others is named, and its replacement bootstraps the cluster", async (t) => {
   const cluster = machines(t, "3 3 3 3");
   const [one, two, mute, spare] = cluster.nodes as [Node, Node, Node, Node];
   const carry = cluster.carry.bind(cluster);
@@ -152,10 +152,10 @@ test("a server that answers but cannot call the others is named, and its replace
 });
 
 test("a server that is about to promise or to bootstrap names no reason to wait", () => {
-  const founders = ["a", "b", "c"].map((id) => ({ id, name: id }));
-  for (const promisedPeers of [[], founders]) {
+  const peers = ["a", "b", "c"].map((id) => ({ id, name: id }));
+  for (const promisedPeers of [[], peers]) {
     const promisedIds = promisedPeers.map(({ id }) => id);
-    const candidates = founders.map((each) => ({ ...each, address: each.id, expect: 3, promisedIds }));
+    const candidates = peers.map((each) => ({ ...each, address: each.id, expect: 3, promisedIds }));
     assert.equal(whyWaiting({ ownId: "a", promisedPeers, candidates, started: [], silent: [], outdated: [] }), "");
   }
 });

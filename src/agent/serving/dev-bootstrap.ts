@@ -1,5 +1,5 @@
 // A `-dev` server that is told to join others stays empty at first, so that their group can add it. Two groups never
-// merge. If it finds none, it founds its own, as `-dev` does without addresses.
+// merge. If it finds none, it bootstraps its own, as `-dev` does without addresses.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -15,7 +15,7 @@ const SEARCH_MS = 5000;
 
 const WAITS = "this -dev server waits for the cluster of another member. With -bootstrap, it would start its own";
 
-/** Reports whether this is a `-dev` server that looks for a group before it founds one. */
+/** Reports whether this is a `-dev` server that looks for a group before it bootstraps one. */
 export function looksForGroup({ dev, bootstrap, retryJoin }: AgentConfig): boolean {
   return dev && !bootstrap && retryJoin.addresses.length > 0;
 }
@@ -25,22 +25,23 @@ export function groupOfOne(config: AgentConfig): Configuration {
   return { servers: [{ id: config.nodeId, address: serverAddress(config), voter: true }] };
 }
 
-/** The dependencies of `devFounding`. */
-export interface DevFoundingOptions extends Pick<ServerOptions, "log"> {
+/** The dependencies of `devBootstrap`. */
+export interface DevBootstrapOptions extends Pick<ServerOptions, "log"> {
   readonly config: AgentConfig;
   readonly timers: Timers;
   readonly server: Server;
   /** The members of the LAN pool. */
   members(): readonly MemberView[];
   /** Once it has promised, other servers may have counted this one towards `bootstrap_expect`. */
-  readonly forming: { readonly hasPromised: boolean; foundAlone(): void };
+  readonly forming: { readonly hasPromised: boolean; bootstrapAlone(): void };
 }
 
 /**
- * Founds a group if the search finds none. Of several servers that search together, the smallest id does. It also waits
- * beside a client agent whose servers are down, or a server that expects peers, since a new group would take them over.
+ * Bootstraps a group if the search finds none. Of several servers that search together, the smallest id does. It also
+ * waits beside a client agent whose servers are down, or a server that expects peers, since a new group would take them
+ * over.
  */
-export function devFounding({ config, timers, server, members, forming, log }: DevFoundingOptions): ServerPart {
+export function devBootstrap({ config, timers, server, members, forming, log }: DevBootstrapOptions): ServerPart {
   let timer: Timer | null = null;
   let hasExplained = false;
   const goesFirst = ({ status, tags }: MemberView): boolean => {
@@ -59,7 +60,7 @@ export function devFounding({ config, timers, server, members, forming, log }: D
       return wait();
     }
     log("warn", "found no cluster to join, so this -dev server starts its own");
-    forming.foundAlone();
+    forming.bootstrapAlone();
   };
   return {
     started() {

@@ -2,42 +2,42 @@
 // log before it is reported to other servers, and deleted once the log has entries. A server that restarts during
 // bootstrap can therefore tell that it lost no data. A server that lost its disk has no such record.
 //
-// A second file holds this server's promise (founding-rule.ts), and later the group's first configuration.
+// A second file holds this server's promise (bootstrap-rule.ts), and later the group's first configuration.
 import type { Blobs } from "../../platform.ts";
 import { isConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text, utf8 } from "../../util/bytes.ts";
-import type { Founder } from "./founding-rule.ts";
+import type { BootstrapPeer } from "./bootstrap-rule.ts";
 
-const FILE = "founders";
-const FOUNDING_FILE = "founding";
+const SEEN_EMPTY_FILE = "founders";
+const PROMISE_FILE = "founding";
 
-interface Founding {
+interface Stored {
   /** The promised peers, under their stored name. */
-  readonly pledge: readonly Founder[];
+  readonly pledge: readonly BootstrapPeer[];
   readonly first: Configuration | null;
   readonly proposal: string;
 }
 
-function parseFounding(bytes: Uint8Array): Founding {
+function parseStored(bytes: Uint8Array): Stored {
   try {
-    const { pledge, first, proposal } = JSON.parse(text(bytes)) as Founding;
+    const { pledge, first, proposal } = JSON.parse(text(bytes)) as Stored;
     return {
       pledge: pledge.map(({ id, name }) => ({ id, name })),
       first: isConfiguration(first) ? first : null,
       proposal: typeof proposal === "string" ? proposal : "",
     };
   } catch {
-    throw new OperationalError("refused", `raft/${FOUNDING_FILE} in the data directory is damaged: delete it`);
+    throw new OperationalError("refused", `raft/${PROMISE_FILE} in the data directory is damaged: delete it`);
   }
 }
 
-/** The persisted ids of the other founding servers. */
-export class Founders {
+/** What a server stores while its group bootstraps. */
+export class BootstrapState {
   readonly #files: Pick<Blobs, "read" | "write" | "delete">;
   #ids: ReadonlySet<string> = new Set();
-  #founding: Founding = { pledge: [], first: null, proposal: "" };
+  #stored: Stored = { pledge: [], first: null, proposal: "" };
 
   constructor(files: Pick<Blobs, "read" | "write" | "delete">) {
     this.#files = files;
@@ -47,22 +47,25 @@ export class Founders {
     return this.#ids.has(id);
   }
 
-  /** The servers without which this one founds no group, itself included. Empty until it has seen enough. */
-  get promisedPeers(): readonly Founder[] {
-    return this.#founding.pledge;
+  /** The servers without which this one bootstraps no group, itself included. Empty until it has seen enough. */
+  get promisedPeers(): readonly BootstrapPeer[] {
+    return this.#stored.pledge;
   }
 
-  /** The configuration that this server bootstrapped with. A late founder needs it even after the log is compacted. */
+  /**
+   * The configuration that this server bootstrapped with. A server that missed the bootstrap needs it even after the
+   * log is compacted.
+   */
   get first(): Configuration | null {
-    return this.#founding.first;
+    return this.#stored.first;
   }
 
   /** The cluster ID that this server proposes with its promise, and later the one agreed on. "" if there is none. */
   get proposal(): string {
-    return this.#founding.proposal;
+    return this.#stored.proposal;
   }
 
-  promise(peers: readonly Founder[], proposal: string): Promise<void> {
+  promise(peers: readonly BootstrapPeer[], proposal: string): Promise<void> {
     return this.#save({ pledge: peers, proposal });
   }
 
@@ -71,16 +74,16 @@ export class Founders {
   }
 
   /** The getters show a change only once it is durable. */
-  async #save(change: Partial<Founding>): Promise<void> {
-    const next = { ...this.#founding, ...change };
-    await this.#files.write(FOUNDING_FILE, utf8(JSON.stringify(next)));
-    this.#founding = next;
+  async #save(change: Partial<Stored>): Promise<void> {
+    const next = { ...this.#stored, ...change };
+    await this.#files.write(PROMISE_FILE, utf8(JSON.stringify(next)));
+    this.#stored = next;
   }
 
   async load(): Promise<void> {
-    const founding = await this.#files.read(FOUNDING_FILE);
-    if (founding !== null) this.#founding = parseFounding(founding);
-    const kept = await this.#files.read(FILE);
+    const stored = await this.#files.read(PROMISE_FILE);
+    if (stored !== null) this.#stored = parseStored(stored);
+    const kept = await this.#files.read(SEEN_EMPTY_FILE);
     if (kept !== null) this.#ids = new Set(text(kept).split("\n"));
   }
 
@@ -88,13 +91,13 @@ export class Founders {
   async add(ids: readonly string[]): Promise<void> {
     if (ids.every((id) => this.#ids.has(id))) return;
     const all = new Set([...this.#ids, ...ids]);
-    await this.#files.write(FILE, utf8([...all].join("\n")));
+    await this.#files.write(SEEN_EMPTY_FILE, utf8([...all].join("\n")));
     this.#ids = all;
   }
 
   /** Deletes the record once the log has entries. From then on, an empty log means data loss. */
   async forget(): Promise<void> {
-    if (this.#ids.size > 0) await this.#files.delete(FILE);
+    if (this.#ids.size > 0) await this.#files.delete(SEEN_EMPTY_FILE);
     this.#ids = new Set();
     if (this.promisedPeers.length > 0) await this.#save({ pledge: [] });
   }

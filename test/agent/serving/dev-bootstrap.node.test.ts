@@ -44,7 +44,7 @@ test("servers that all join each other found one group", (t) => {
   return assertOneGroup(devServers(t, [all, all, all]), [2, 1, 0]);
 });
 
-test("it does not wait for a server that would never found a group, and then gives up its vote", async (t) => {
+test("it does not wait for a server that would never bootstrap a group, and then gives up its vote", async (t) => {
   const cluster = devServers(t, [[1], [0]], (at) => at === 1);
   for (const node of cluster.nodes) await node.start(null);
   await cluster.advance(40_000);

@@ -1,16 +1,17 @@
-// Decides which empty servers found a group, and says why a server still waits. src/agent/DESIGN.md has the argument.
+// Decides which empty servers bootstrap a group, and says why a server still waits. src/agent/DESIGN.md has the
+// argument.
 //
-// A server that sees enough empty servers promises to found no group without them. A promise only grows, and a group
+// A server that sees enough empty servers promises to start no group without them. A promise only grows, and a group
 // bootstraps when all its servers have made the same one. So no server is ever counted for two groups.
 
 /** A server in a bootstrap promise. */
-export interface Founder {
+export interface BootstrapPeer {
   readonly id: string;
   readonly name: string;
 }
 
-/** An empty server that could found a group. */
-export interface Candidate extends Founder {
+/** An empty server that could bootstrap a group. */
+export interface Candidate extends BootstrapPeer {
   readonly address: string;
   /** Its `bootstrap_expect`; 0 if it has none. */
   readonly expect: number;
@@ -27,20 +28,20 @@ export interface Candidate extends Founder {
 /** What an empty server knows after a round of polling. */
 export interface Prospect {
   readonly ownId: string;
-  readonly promisedPeers: readonly Founder[];
+  readonly promisedPeers: readonly BootstrapPeer[];
   /** With this server, unless it is a read replica. */
   readonly candidates: readonly Candidate[];
   /** The names of the servers that have a log. */
   readonly started: readonly string[];
   /** The addresses of live servers that did not answer. They may have a log. */
   readonly silent: readonly string[];
-  /** This server runs with `-dev`, and founds a group of its own if it finds none. */
+  /** This server runs with `-dev`, and bootstraps a group of its own if it finds none. */
   readonly isDev?: boolean;
 }
 
-const has = (servers: readonly Founder[], id: string): boolean => servers.some((each) => each.id === id);
+const has = (servers: readonly BootstrapPeer[], id: string): boolean => servers.some((each) => each.id === id);
 const list = (names: readonly string[]): string => names.toSorted().join(", ");
-const namesOf = (servers: readonly Founder[]): string => list(servers.map(({ name }) => name));
+const namesOf = (servers: readonly BootstrapPeer[]): string => list(servers.map(({ name }) => name));
 
 /** The largest set that is as large as each of its servers expects. Empty if none of them expects anything. */
 function enough(candidates: readonly Candidate[]): readonly Candidate[] {
@@ -50,7 +51,10 @@ function enough(candidates: readonly Candidate[]): readonly Candidate[] {
 }
 
 /** Leaves out the `-dev` servers unless they are needed or promised, since a promise waits for one that vanishes. */
-export function counted(candidates: readonly Candidate[], promisedPeers: readonly Founder[]): readonly Candidate[] {
+export function counted(
+  candidates: readonly Candidate[],
+  promisedPeers: readonly BootstrapPeer[],
+): readonly Candidate[] {
   const durable = candidates.filter(({ isDev }) => isDev !== true);
   const areNeeded = enough(durable).length === 0;
   const isPromised = ({ id, name }: Candidate): boolean =>
@@ -59,8 +63,7 @@ export function counted(candidates: readonly Candidate[], promisedPeers: readonl
 }
 
 /** The smallest proposal. */
-export const agreedId = (founders: readonly Candidate[]): string =>
-  founders.map(({ proposal }) => proposal).sort()[0] ?? "";
+export const agreedId = (peers: readonly Candidate[]): string => peers.map(({ proposal }) => proposal).sort()[0] ?? "";
 
 /**
  * The candidates that this server can call, and the given one cannot. That one makes no promise until it can, so a
@@ -73,7 +76,7 @@ function unreachedBy({ id, promisedIds, reached }: Candidate, { ownId, candidate
 }
 
 /** Returns the promise to make now, or null if the present one stands. */
-export function nextPromise(prospect: Prospect): Founder[] | null {
+export function nextPromise(prospect: Prospect): BootstrapPeer[] | null {
   const { ownId, promisedPeers, candidates, started, silent } = prospect;
   if (started.length > 0 || silent.length > 0) return null;
   const chosen = enough(candidates.filter((each) => unreachedBy(each, prospect).length === 0));
@@ -90,7 +93,7 @@ function agreeing({ promisedPeers, candidates }: Prospect): Candidate[] {
 }
 
 /** Returns the servers of the promise, or null until they all agree. */
-export function agreedFounders(prospect: Prospect): Candidate[] | null {
+export function agreedPeers(prospect: Prospect): Candidate[] | null {
   const { ownId, promisedPeers, started } = prospect;
   const agreed = agreeing(prospect);
   return started.length === 0 && has(agreed, ownId) && agreed.length === promisedPeers.length ? agreed : null;
@@ -104,7 +107,7 @@ export function whyWaiting(prospect: Prospect): string {
   if (!has(candidates, ownId)) return "waiting for other servers to form a cluster, since this one is a read replica";
   if (silent.length > 0)
     return `waiting for an answer from ${list(silent)}, which may belong to a cluster: check that the server port can be reached`;
-  if (nextPromise(prospect) !== null || agreedFounders(prospect) !== null) return "";
+  if (nextPromise(prospect) !== null || agreedPeers(prospect) !== null) return "";
   const absent = promisedPeers.filter(({ id }) => !has(candidates, id));
   if (absent.length > 0)
     return (
