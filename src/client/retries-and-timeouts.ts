@@ -25,7 +25,7 @@ export const POOL_AVOIDED_MAX = 4;
 export const POOL_ROUNDS_MAX = 3;
 
 /** How many requests of each kind a process sends to one agent at a time. */
-export const LANE_SIZES = { calls: 16, upkeep: 16, renewals: 8, blocking: 32, polls: 6 } as const;
+export const LANE_SIZES = { calls: 16, background: 16, renewals: 8, blocking: 32, polls: 6 } as const;
 /** A distant agent gets as many requests of a kind at a time as it takes to reach this rate. */
 export const DISTANT_CALLS_PER_SECOND = 1_000;
 /** It gets at most this many. */

@@ -331,7 +331,7 @@ export class Transport {
   }: ReplicaReadOptions): Promise<boolean> {
     if (this.#hadHeaders) return false;
     const options: ReplicaReadOptions = { datacenter, token, signal, silenceMs, background, consistency: "stale" };
-    if (lane) options.lane = "upkeep";
+    if (lane) options.lane = "background";
     const answer = await this.read("session/node/-", options).catch(() => signal?.throwIfAborted());
     return !!answer && !this.#hadHeaders;
   }

@@ -16,8 +16,8 @@ import {
 import { RequestLane } from "./lane.ts";
 
 /**
- * The kinds of work. Upkeep is what replicas and locks send. Renewals keep or end a session or a registration. Polls
- * stand in for a stream or a blocking query.
+ * The kinds of work. Background work is what replicas and locks send. Renewals keep or end a session or a registration.
+ * Polls stand in for a stream or a blocking query.
  */
 export type LaneName = keyof typeof LANE_SIZES;
 

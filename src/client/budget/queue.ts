@@ -23,7 +23,7 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
   let budget: ConnectionBudget | undefined;
   return (base, request, silenceMs, sleep) => {
     const { method, path, options = {}, body, outcomes } = request;
-    const { lane = RENEWS.test(path) ? "upkeep" : "calls", onlyAt = "" } = options as InLane & { onlyAt?: string };
+    const { lane = RENEWS.test(path) ? "background" : "calls", onlyAt = "" } = options as InLane & { onlyAt?: string };
     if (size !== undefined && !(size >= 1)) throw new ClientError(0, "", "concurrency must be at least 1");
     if (size === Infinity || lane === "reserved") return;
     const isRepeatable = !isStream(body);

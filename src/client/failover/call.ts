@@ -45,7 +45,7 @@ export interface Plan {
   /** How long it may go on through failures. */
   readonly patienceMs: number;
   /** True for the client's own work, which reports an outage and tries again by itself. */
-  readonly isUpkeep: boolean;
+  readonly isBackground: boolean;
 }
 
 interface Attempt {
@@ -310,23 +310,23 @@ export class Call implements Carried {
   }
 
   #isHopeless(hasUntried: boolean): boolean {
-    const { list, only, isUpkeep } = this.#plan;
+    const { list, only, isBackground } = this.#plan;
     const { length } = list.all;
     if (this.#doubt) return this.#lasting >= length + SPARE_ATTEMPTS;
     // A refusal counts once no attempt runs. On a slow link, further ones would put that off for ever.
     if (this.isInDoubt) return this.#lasting > 0 && !hasUntried;
-    return !!only || this.#lasting >= length || (isUpkeep && this.#tried.length >= length + SPARE_ATTEMPTS);
+    return !!only || this.#lasting >= length || (isBackground && this.#tried.length >= length + SPARE_ATTEMPTS);
   }
 
   #pause(verdict: Verdict, leastMs = 0): void {
-    const { list, budget, clock, patienceMs, isUpkeep } = this.#plan;
+    const { list, budget, clock, patienceMs, isBackground } = this.#plan;
     const doubledMs = PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length);
     const fullMs = Math.max(leastMs, Math.min(doubledMs, HEDGE_MS));
     if (clock.now() + fullMs >= this.#lastStartAt) return this.#giveUp(verdict);
     this.#after(this.#jittered(fullMs), () => {
       if (this.#tried.length ? this.#spend() : this.#mayBegin()) return this.#send(this.#next());
       // In a long outage, a busy app's calls must not pile up. But an unknown outcome is worse than a wait.
-      if (this.isInDoubt || !(isUpkeep || budget.outageMs(clock.now()) > patienceMs))
+      if (this.isInDoubt || !(isBackground || budget.outageMs(clock.now()) > patienceMs))
         this.#pause(verdict, Math.min(2 * fullMs, HEDGE_MS));
       else this.#giveUp(verdict);
     });

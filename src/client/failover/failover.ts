@@ -62,7 +62,7 @@ export function failoverOf(options: Options): Failover | undefined {
       list.seekAt = clock.now() + ANSWER_MS;
       const isEdge = isEdgeRuntime();
       const limit = isEdge ? { signal, silenceMs: HEDGE_MS } : { silenceMs: OWED_MS };
-      const asker = { datacenter, token, background, ...limit, consistency: "stale", lane: "upkeep" } as const;
+      const asker = { datacenter, token, background, ...limit, consistency: "stale", lane: "background" } as const;
       // These report no failure. If no server has a leader, the client must stay with the one that still answers.
       const asked = list.all.map(async (address) => {
         const answer = await transport.read("session/node/-", atAddress(address.url, asker));
@@ -99,7 +99,7 @@ export function failoverOf(options: Options): Failover | undefined {
         form: formOf(request),
         only: list.all.find(({ url }) => url === onlyAt),
         patienceMs: Math.min(silenceMs, SILENCE_MS),
-        isUpkeep: !!lane,
+        isBackground: !!lane,
       });
     },
   };

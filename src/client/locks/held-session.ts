@@ -47,7 +47,7 @@ async function create(
     timer,
     2 * ANSWER_MS,
     over.signal,
-    (signal) => sessions.create(request, inLane("upkeep", { signal })),
+    (signal) => sessions.create(request, inLane("background", { signal })),
     timeoutIn(budget),
   );
   creating.then(end, end);

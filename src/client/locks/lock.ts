@@ -146,13 +146,17 @@ export function acquireLock(client: LockClient, key: string, options: LockOption
   };
   return acquire<KeyValue | null>(client, options, "Consul API Lock", {
     key: () => key,
-    read: (wait) => kv.get(key, inLane("upkeep", wait)),
+    read: (wait) => kv.get(key, inLane("background", wait)),
     async attempt(entry, session, timed) {
       if (holder(entry)) return entry?.Session === session ? "ours" : "taken";
-      if (await timed((signal) => kv.put(key, value, inLane("upkeep", { acquire: session, flags: lockFlags, signal }))))
+      if (
+        await timed((signal) =>
+          kv.put(key, value, inLane("background", { acquire: session, flags: lockFlags, signal })),
+        )
+      )
         return "ours";
       // Either another client won the race, or a lock delay is in effect.
-      const read = await timed((signal) => kv.get(key, inLane("upkeep", { consistency: "consistent", signal })));
+      const read = await timed((signal) => kv.get(key, inLane("background", { consistency: "consistent", signal })));
       return read.value?.Session ? "again" : "refused";
     },
     fence: (entry, session) => entry?.Session === session && entry.ModifyIndex,

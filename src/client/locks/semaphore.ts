@@ -60,14 +60,14 @@ export async function acquireSemaphore(
   };
   /** Deletes a dead holder's key. False while its delay runs, which shows only in that nobody can lock it. */
   const bury = async (dead: string, session: string, signal: AbortSignal): Promise<boolean> =>
-    (await kv.put(contender(dead), "", inLane("upkeep", { acquire: session, flags: semaphoreFlags, signal }))) &&
-    kv.delete(contender(dead), inLane("upkeep", { signal }));
+    (await kv.put(contender(dead), "", inLane("background", { acquire: session, flags: semaphoreFlags, signal }))) &&
+    kv.delete(contender(dead), inLane("background", { signal }));
   const store = (index: number, holders: Set<string>, signal: AbortSignal): Promise<boolean> => {
     const Holders = Object.fromEntries([...holders].map((session) => [session, true]));
     return kv.put(
       lockKey,
       stringifyJson({ Limit: limit, Holders }),
-      inLane("upkeep", { cas: index, flags: semaphoreFlags, signal }),
+      inLane("background", { cas: index, flags: semaphoreFlags, signal }),
     );
   };
   return acquire(client, options, "Consul API Semaphore", {
@@ -75,12 +75,12 @@ export async function acquireSemaphore(
       const entered = await kv.put(
         contender(session),
         options.value ?? "",
-        inLane("upkeep", { acquire: session, flags: semaphoreFlags, signal }),
+        inLane("background", { acquire: session, flags: semaphoreFlags, signal }),
       );
       if (!entered) throw new LockConflict("Failed to make contender entry");
       return contender(session);
     },
-    read: (wait) => kv.list(`${base}/`, inLane("upkeep", wait)),
+    read: (wait) => kv.list(`${base}/`, inLane("background", wait)),
     async attempt(entries, session, timed) {
       const found = slots(entries);
       if (found.limit !== limit)
@@ -98,13 +98,13 @@ export async function acquireSemaphore(
       slots(entries).holders.has(session) && entries.reduce((most, { ModifyIndex }) => Math.max(most, ModifyIndex), 0),
     async release(session, signal) {
       for (;;) {
-        const found = slots((await kv.list(`${base}/`, inLane("upkeep", { signal }))).value);
+        const found = slots((await kv.list(`${base}/`, inLane("background", { signal }))).value);
         for (const dead of found.dead) found.holders.add(dead);
         if (!found.holders.delete(session) || (await store(found.index, found.holders, signal))) break;
       }
-      await kv.delete(contender(session), inLane("upkeep", { signal }));
+      await kv.delete(contender(session), inLane("background", { signal }));
     },
-    leave: (session, signal) => kv.delete(contender(session), inLane("upkeep", { signal })),
+    leave: (session, signal) => kv.delete(contender(session), inLane("background", { signal })),
     async cleanUp() {
       const found = slots((await kv.list(`${base}/`)).value);
       if (found.index === 0) return true;

@@ -51,7 +51,7 @@ export function batches(transport: Transport, now: () => number): Together {
       try {
         const { value } = await transport.read<BatchAnswer[]>(
           "batch",
-          inLane("upkeep", { ...options, signal, onProgress }),
+          inLane("background", { ...options, signal, onProgress }),
           {
             read,
             tag,

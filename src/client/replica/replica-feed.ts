@@ -198,7 +198,7 @@ export function openFeed<W>(
       if (isOutdated(answer, index, age())) return { ...answer, value: latest, isBehind: true };
       // Only the leader can tell a restore from a follower that is still catching up.
       if (!isSameJson(latest, answer.value))
-        rereads.add((answer = await target.read(inLane("upkeep", { signal, consistency: "default" }))));
+        rereads.add((answer = await target.read(inLane("background", { signal, consistency: "default" }))));
     }
     return (await hiding?.hidesAll?.(answer, recall, now(), (path) => target.ask(path, { signal })))
       ? { ...answer, value: answers.latest ?? answer.value, isWithheld: true }
@@ -212,7 +212,9 @@ export function openFeed<W>(
       if (wasDropped) lagMs = age();
       const turn = ++begun;
       try {
-        const answer = await loading.limit(readTimer, signal, (inner) => read({ signal: inner, via, lane: "upkeep" }));
+        const answer = await loading.limit(readTimer, signal, (inner) =>
+          read({ signal: inner, via, lane: "background" }),
+        );
         if (turn < taken) return;
         taken = turn;
         // Another request's storage write may have been dropped along with that request, so write again.

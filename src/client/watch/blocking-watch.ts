@@ -49,7 +49,7 @@ export async function* watch<T>(
     const start = now();
     let answer: Read<T>;
     try {
-      answer = await read(inLane("upkeep", { signal, wait, index, hash }));
+      answer = await read(inLane("background", { signal, wait, index, hash }));
     } catch (error) {
       if (signal?.aborted) return;
       index = hash = undefined;

@@ -28,7 +28,7 @@ export interface CaChange {
 }
 
 /** Timers are monotonic, while certificates expire by the wall clock. */
-const UPKEEP_MS_MAX = 3_600_000;
+const MAINTENANCE_MS_MAX = 3_600_000;
 const RETRY_MS = 1000;
 const RETRY_MS_MAX = 300_000;
 
@@ -232,13 +232,13 @@ export class ServerCa {
     const { timers } = this.#agent;
     timers.cancel(this.#timer);
     if (this.#unsubscribe !== null && this.#record !== null)
-      this.#timer = timers.after(delayMs, () => void this.#upkeep());
+      this.#timer = timers.after(delayMs, () => void this.#runMaintenance());
   }
 
-  async #upkeep(): Promise<void> {
+  async #runMaintenance(): Promise<void> {
     const { server, platform, log } = this.#agent;
     const timer = this.#timer;
-    let delayMs = UPKEEP_MS_MAX;
+    let delayMs = MAINTENANCE_MS_MAX;
     try {
       if (server.leading) {
         const { Active, Retired } = await this.#maintain();

@@ -169,7 +169,7 @@ test("the dropped changes of a hot check are unknown, and never count as up", as
   for (let step = 0; step < 300; step++) {
     await s.check("a", "w1", step % 2 === 0 ? "critical" : "passing", "hot", `${step},`.repeat(1000));
     s.clock.ms += MINUTE;
-    await s.journal.upkeep();
+    await s.journal.maintain();
   }
   const { Day, KnownSince } = await s.read();
   const { Passing = 0, Down = 0, Unknown = 0 } = Day.Milliseconds;

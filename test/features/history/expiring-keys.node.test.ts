@@ -106,7 +106,7 @@ for (const optionsOf of [disk, onTables]) {
 
     await manage(agent, "DELETE", "history/kv/a");
     await agent.settle();
-    await journalOf(agent).upkeep();
+    await journalOf(agent).maintain();
     assert.ok(!(await files()).includes("kept"));
     assert.deepEqual([(await given()).ExpiresAt, await valueAt(agent, "a", lasting)], [deadline, 410]);
   });
@@ -235,7 +235,7 @@ test("the files that snapshots leave between writes of expiring keys push out no
     await lease(agent, `login/${n}`);
     await journal.flush();
     journal.snapshotTaken();
-    await journal.upkeep();
+    await journal.maintain();
   }
   assert.equal(await valueAt(agent, "setting", index), "old");
 });

@@ -13,7 +13,7 @@ async function flood(agent: TestAgent, count: number, bytes: number, keyOf: (ste
   const indexes: number[] = [];
   for (let step = 0; step < count; step++) {
     indexes.push(await put(agent, keyOf(step), `${step}`.padEnd(bytes, ".")));
-    await agent.agent.server.store.recorder.upkeep();
+    await agent.agent.server.store.recorder.maintain();
   }
   return indexes;
 }

@@ -12,12 +12,12 @@ const DAY_MS = 86_400_000;
 const START_MS = Date.UTC(2030, 0, 1);
 const MIB = 1024 * 1024;
 const small = { settings: { journal: { max_size: "1MB" } } };
-const upkeep = ({ agent }: TestAgent) => agent.server.store.recorder.upkeep();
+const maintain = ({ agent }: TestAgent) => agent.server.store.recorder.maintain();
 const warnings = ({ platform }: TestAgent, about: string) =>
   platform.logs.filter(({ message }) => message.includes(about));
 
 async function restart(agent: TestAgent, options: TestAgentOptions): Promise<TestAgent> {
-  await upkeep(agent);
+  await maintain(agent);
   await agent.stop();
   return startTestAgent(options);
 }
@@ -35,7 +35,7 @@ for (const optionsOf of [disk, onTables])
       if (next(10) === 0 && values.delete(key)) await manage(agent, "DELETE", `kv/${key}`);
       else await put(agent, key, values.set(key, `${step},`.repeat(key === "app/hot" ? 4000 : 1)).get(key)!);
       states.set(agent.agent.server.state.lastIndex, new Map(values));
-      await upkeep(agent);
+      await maintain(agent);
       for (const line of warnings(agent, "changes so often")) named.add(JSON.stringify(line).match(/app\/\w+/)![0]);
       if (step % 50 === 0) agent = await restart(agent, options);
     }
@@ -77,7 +77,7 @@ test("a failing check with changing output does not evict the history of keys", 
     const Check = { CheckID: "noisy", Name: "c", Status: "critical", Output: `${step},`.repeat(1000) };
     await manage(agent, "PUT", "catalog/register", { Node: "n", Address: "127.0.0.1", Check });
     if (step === 10) indexes.push(await put(agent, "a", "new"));
-    await upkeep(agent);
+    await maintain(agent);
   }
   assert.deepEqual([await valueAt(agent, "a", indexes[0]!), await valueAt(agent, "a", indexes[1]!)], ["old", "new"]);
   assert.equal((await agent.fetch("GET", `/v1/health/node/n?at=${indexes[0]}`)).text.trim(), "[]");
@@ -94,10 +94,10 @@ test("a key's history survives a restart after the journal prunes a frequently c
   // From here on there is no snapshot.
   agent = await restart(agent, { ...options, config: {} });
   for (let step = 0; step < 120; step++) await put(agent, "hot", `${step},`.repeat(3000));
-  await upkeep(agent);
+  await maintain(agent);
   assert.equal(warnings(agent, "changes so often").length, 1);
   agent = await restart(agent, { ...options, config: {} });
-  await upkeep(agent);
+  await maintain(agent);
   assert.equal(await valueAt(agent, "a", index), "old");
   await agent.stop();
 });
@@ -107,7 +107,7 @@ test("the journal frees space when a disk quota is hit, so writes continue", asy
   const agent = await startTestAgent(options);
   const index = await put(agent, "a", "old");
   for (let step = 10; step < 50; step++) await put(agent, "hot", `${step}`.repeat(50_000));
-  await upkeep(agent);
+  await maintain(agent);
   const sizes = t.mock.method(options.blobs, "delete");
   const isFull = () => !sizes.mock.calls.some(({ arguments: [name] }) => name.startsWith("journal/0"));
   for (const [store, method] of [
@@ -134,7 +134,7 @@ async function workOn(day: number, options: TestAgentOptions): Promise<{ agent: 
   const index = await put(agent, "a", `day ${day}`);
   for (let step = 0; step < 34; step++) await put(agent, "b", `${step}`);
   await manage(agent, "DELETE", "history/kv/none");
-  await upkeep(agent);
+  await maintain(agent);
   return { agent, index };
 }
 
@@ -175,7 +175,7 @@ test("starting with the clock ahead does not delete the state from before a rest
   await manage(agent, "PUT", "snapshot", (await manage(agent, "GET", "snapshot")).bytes);
   await agent.settle();
   agent = await restart(agent, { ...options, startMs: START_MS + 100 * DAY_MS });
-  await upkeep(agent);
+  await maintain(agent);
   assert.equal((await options.blobs.list("replaced/")).length, 1);
   await agent.stop();
 });

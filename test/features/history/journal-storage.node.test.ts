@@ -133,7 +133,7 @@ test("forgotten and newly excluded values are erased from the files, even after 
       [await valueAt(agent, "a", index), await valueAt(agent, "ab", index), await valueAt(agent, "x/1", index)],
       [410, "stays", left[1] ?? 410],
     );
-    await agent.agent.server.store.recorder.upkeep();
+    await agent.agent.server.store.recorder.maintain();
     const files = await stored(options.blobs);
     assert.deepEqual(
       ["hunter2", "stays", "private"].filter((value) => files.includes(value)),
@@ -189,7 +189,7 @@ test("a server fetches missing history from other servers without exposing forgo
   assert.ok(follower.logs.some(({ message }) => message === "installed snapshot"));
   const isWhole = async () => {
     await cluster.until(() => !follower.server.store.recorder.isSearching, "the journal is fetched");
-    await cluster.run(follower.server.store.recorder.upkeep());
+    await cluster.run(follower.server.store.recorder.maintain());
     assert.deepEqual((await history(api(follower))).Rows, (await history(api(leader))).Rows);
     assert.deepEqual(
       [await valueAt(api(follower), "a", index), await valueAt(api(follower), "a", later)],

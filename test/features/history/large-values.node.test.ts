@@ -7,7 +7,7 @@ import { startTestAgent, type TestAgent } from "../../support/agent.ts";
 import { disk, history, onTables, put, stored, valueAt } from "./journal-fixture.ts";
 
 const small = { settings: { journal: { max_size: "1MB" } } };
-const upkeep = ({ agent }: TestAgent) => agent.server.store.recorder.upkeep();
+const maintain = ({ agent }: TestAgent) => agent.server.store.recorder.maintain();
 const valueOf = (step: number, bytes: number) => `${step}`.padEnd(bytes, ".");
 const scattered = (step: number) => (Math.imul(step + 1, 0x9e3779b1) >>> 0).toString(16);
 const crowded = async (agent: TestAgent) => (await manage(agent, "GET", "agent/doctor")).json().CrowdedFolders;
@@ -17,7 +17,7 @@ async function flood(agent: TestAgent, count: number, bytes: number, keyOf: (ste
   const indexes: number[] = [];
   for (let step = from; step < from + count; step++) {
     indexes.push(await put(agent, keyOf(step), valueOf(step, bytes)));
-    await upkeep(agent);
+    await maintain(agent);
   }
   return indexes;
 }
@@ -76,7 +76,7 @@ for (const optionsOf of [disk, onTables]) {
         await agent.stop();
         agent = await startTestAgent(options);
       }
-      await upkeep(agent);
+      await maintain(agent);
       assert.equal(await valueAt(agent, "app/db", index), "old");
       const left = (await history(agent, `/kv/?recurse&limit=1000&until=${indexes[1200]}`)).Rows.length;
       assert.ok(left < 600, `${left} rows`);

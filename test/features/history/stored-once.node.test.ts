@@ -61,7 +61,7 @@ test("a new value that went with the later rows of a hot key is forgotten, and n
   const names = new Map<number, string>();
   for (let step = 0; step < 300; step++) {
     names.set(await put(agent, "hot", large(`${step}`)), `<${step}>`);
-    await agent.agent.server.store.recorder.upkeep();
+    await agent.agent.server.store.recorder.maintain();
   }
   const { Rows } = await history(agent, "/kv/hot?limit=1000");
   for (const { Index, After } of Rows) assert.ok([names.get(Index), "forgotten"].includes(shown(After)));

@@ -17,7 +17,7 @@ import { Agreement, serveAgreement } from "./compare-server-settings.ts";
 import { type BackupHost, type LeadingHost } from "./host.ts";
 import { Prover } from "./prover.ts";
 import { Shipping } from "./run-shipper.ts";
-import { Upkeep } from "./archive-upkeep.ts";
+import { ArchiveMaintenance } from "./archive-maintenance.ts";
 
 /** The dependencies of `ContinuousBackup`. */
 export interface ContinuousBackupOptions extends BackupHost {
@@ -29,7 +29,11 @@ export interface ContinuousBackupOptions extends BackupHost {
 interface Tenure {
   readonly sinceMs: number;
   /** Null until the datacenter has a timeline. `error` says why it has none. */
-  parts: { readonly shipping: Shipping; readonly upkeep: Upkeep; readonly agreement: Agreement } | null;
+  parts: {
+    readonly shipping: Shipping;
+    readonly maintenance: ArchiveMaintenance;
+    readonly agreement: Agreement;
+  } | null;
   error: string;
   failures: number;
   lastFailure?: { readonly message: string; readonly atMs: number };
@@ -89,7 +93,7 @@ export class ContinuousBackup implements ServerPart {
   /** True while the archive is being read or written. */
   get isBusy(): boolean {
     const parts = this.#tenure?.parts;
-    return parts?.shipping.isBusy === true || parts?.upkeep.isBusy === true;
+    return parts?.shipping.isBusy === true || parts?.maintenance.isBusy === true;
   }
 
   /** Whether the archive lags or cannot be written. Null if this leader cannot know yet. It makes no request. */
@@ -148,14 +152,14 @@ export class ContinuousBackup implements ServerPart {
     const { config, server, datacenter, platform } = this.#options;
     const tenure = this.#tenure;
     if (tenure === null) throw notLeader();
-    const { shipping, upkeep, agreement } = tenure.parts ?? {};
+    const { shipping, maintenance, agreement } = tenure.parts ?? {};
     // A server that sleeps when idle has forgotten the proofs.
-    const unread = platform.alarmAt === undefined ? "" : await upkeep?.refresh().then(() => "", messageOf);
+    const unread = platform.alarmAt === undefined ? "" : await maintenance?.refresh().then(() => "", messageOf);
     const lagMs = shipping?.lagMs ?? Infinity;
     const behind =
       lagMs === Infinity ? "the archive has not caught up yet" : `the archive is ${Math.round(lagMs / 1000)} s behind`;
     const error = shipping?.error ?? tenure.error;
-    const own = lagMs > this.#lagMsMax ? behind + (error && `: ${error}`) : unread || upkeep?.problem;
+    const own = lagMs > this.#lagMsMax ? behind + (error && `: ${error}`) : unread || maintenance?.problem;
     const reason = [own, agreement?.problem].filter(Boolean).join("; ");
     const { lastFailure: last } = tenure;
     return {
@@ -190,7 +194,7 @@ export class ContinuousBackup implements ServerPart {
   }
 
   #provenAgeMs({ parts }: Tenure): number | null {
-    const provenMs = parts?.upkeep.provenMs ?? null;
+    const provenMs = parts?.maintenance.provenMs ?? null;
     return provenMs === null ? null : Math.max(0, Math.round(this.#options.platform.wall() - provenMs));
   }
 
@@ -229,11 +233,11 @@ export class ContinuousBackup implements ServerPart {
         this.#failures.add(1);
       },
     };
-    const shipping = new Shipping(host, () => upkeep.start());
-    const upkeep: Upkeep = new Upkeep(host, this.#prover, () => shipping.startOver());
-    tenure.parts = { shipping, upkeep, agreement: new Agreement(host) };
+    const shipping = new Shipping(host, () => maintenance.start());
+    const maintenance: ArchiveMaintenance = new ArchiveMaintenance(host, this.#prover, () => shipping.startOver());
+    tenure.parts = { shipping, maintenance, agreement: new Agreement(host) };
     // A server that sleeps when idle becomes the leader at each wake-up.
-    if (platform.alarmAt === undefined) upkeep.start();
+    if (platform.alarmAt === undefined) maintenance.start();
   }
 
   #archive(): Archive {
@@ -261,6 +265,6 @@ export class ContinuousBackup implements ServerPart {
     this.#tenure = null;
     this.#options.timers.cancel(tenure.timer);
     tenure.parts?.shipping.stop();
-    tenure.parts?.upkeep.stop();
+    tenure.parts?.maintenance.stop();
   }
 }

@@ -62,7 +62,7 @@ export class Shipping {
   /** Why the last job failed, or "". */
   error = "";
   readonly #host: LeadingHost;
-  readonly #needsUpkeep: () => void;
+  readonly #needsMaintenance: () => void;
   readonly #machine: Shipper;
   readonly #driver: MachineHost<ShipperInput, ShipperEffect>;
   readonly #term: number;
@@ -82,12 +82,12 @@ export class Shipping {
   /** The cursor that was saved before a sleep. */
   #resumed: RunCursor | null = null;
 
-  /** @param needsUpkeep is called after each snapshot, and when somebody else has begun a run */
-  constructor(host: LeadingHost, needsUpkeep: () => void) {
+  /** @param needsMaintenance is called after each snapshot, and when somebody else has begun a run */
+  constructor(host: LeadingHost, needsMaintenance: () => void) {
     const { server, platform, timers, config } = host;
     const { raft, appliedIndex, state } = server;
     this.#host = host;
-    this.#needsUpkeep = needsUpkeep;
+    this.#needsMaintenance = needsMaintenance;
     this.#term = raft.term;
     this.#before = {
       end: this.#now(),
@@ -249,7 +249,7 @@ export class Shipping {
     if (this.#machine.isRestorable) await this.#writeHead(writer);
     const known = Math.max(this.#newestRun, writer.cursor.record.number);
     for (this.#newestRun = known; await this.#host.archive.has(runName(this.#newestRun + 1));) this.#newestRun++;
-    if (this.#newestRun > known) this.#needsUpkeep();
+    if (this.#newestRun > known) this.#needsMaintenance();
   }
 
   /** The backup is whole without it, and the next audit tries again. */
@@ -268,7 +268,7 @@ export class Shipping {
     await this.#stored(writer);
     await this.#writeHead(writer);
     log("info", "stored a snapshot in the archive", { index: start.index });
-    this.#needsUpkeep();
+    this.#needsMaintenance();
     return true;
   }
 

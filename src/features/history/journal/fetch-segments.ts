@@ -122,7 +122,7 @@ export class JournalTransfer implements GapFiller {
       this.#schedule();
     }
     this.#isRunning = false;
-    void this.#journal.upkeep();
+    void this.#journal.maintain();
   }
 
   #progressed(): void {

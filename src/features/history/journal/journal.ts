@@ -22,7 +22,7 @@ import { JournalTail, type TailMark } from "./tail.ts";
 import { Thinner } from "./thin-hot-keys.ts";
 
 const STORED_BLOCKS_MAX = 1024;
-const UPKEEP_MS = 3_600_000;
+const MAINTENANCE_MS = 3_600_000;
 /** How long a snapshot or a restore waits for the journal's file. */
 const SAVE_WAIT_MS = 30_000;
 const SLICE_RECORDS = 500;
@@ -61,8 +61,8 @@ export class Journal {
   readonly #isStored: boolean;
   readonly #tailBytes: number;
   readonly #writeBytes: number;
-  #upkeep: Promise<void> = Promise.resolve();
-  #isUpkeepQueued = false;
+  #maintenance: Promise<void> = Promise.resolve();
+  #isMaintenanceQueued = false;
   #timer: Timer | null = null;
 
   constructor(host: JournalHost, state: () => StateStore, filler: () => GapFiller | null) {
@@ -99,8 +99,8 @@ export class Journal {
     if (saved !== undefined && this.isOn) this.#tail.mark = saved;
     else this.restart();
     // A sleeping agent starts often, so it looks after its files only when it writes one.
-    if (!this.#isStored) this.#scheduleUpkeep();
-    if (!this.#isStored || (saved !== undefined && !this.isOn)) void this.upkeep();
+    if (!this.#isStored) this.#scheduleMaintenance();
+    if (!this.#isStored || (saved !== undefined && !this.isOn)) void this.maintain();
   }
 
   stop(): void {
@@ -159,7 +159,7 @@ export class Journal {
     this.#tail = this.#newTail();
     this.#tail.restart(to);
     void this.files.save();
-    void this.upkeep();
+    void this.maintain();
   }
 
   async #addInTurns(
@@ -195,7 +195,7 @@ export class Journal {
     this.#tail.restart(segment.to);
     this.#tail.mark.lastIndex = lastIndex;
     void this.files.save();
-    void this.upkeep();
+    void this.maintain();
   }
 
   /** Writes all rows to files, so that the log can be cut. It gives up if the disk fails or hangs. */
@@ -226,7 +226,7 @@ export class Journal {
 
   /** The disk refused a write for lack of space, so the journal frees half of its own. */
   giveWay(): void {
-    if (this.isOn && this.files.room.refused()) void this.upkeep();
+    if (this.isOn && this.files.room.refused()) void this.maintain();
   }
 
   /** Records a restore as one write. Call `cut` before the store is replaced, and this afterwards. */
@@ -243,7 +243,7 @@ export class Journal {
       .catch((error: unknown) =>
         this.#host.log("warn", "failed to save the replaced store, so this server cannot undo the restore", { error }),
       );
-    void this.upkeep();
+    void this.maintain();
   }
 
   async #restoreContent(
@@ -263,7 +263,7 @@ export class Journal {
   /** The snapshot that the restore at this index replaced, or null if this server does not have it. */
   async replacedBy(index: number): Promise<Chunks | null> {
     const { blobs } = this.#host.platform;
-    await this.upkeep();
+    await this.maintain();
     const chain = this.files.chain(this.mark.from);
     // Behind a gap, this server may have missed a `history forget`.
     if ((chain.at(-1) ?? this.mark).from.index > index) return null;
@@ -285,7 +285,7 @@ export class Journal {
   async prepare(after: number): Promise<void> {
     if (after >= this.mark.from.index) return;
     await this.files.load();
-    if (this.#isStored) await this.upkeep();
+    if (this.#isStored) await this.maintain();
   }
 
   /** The journal as it is now. The view may leave out the rows up to the index `after`. */
@@ -297,12 +297,12 @@ export class Journal {
   }
 
   /** Deletes what is too old or too much, and removes forgotten values. Never rejects. */
-  upkeep(): Promise<void> {
-    if (this.#isUpkeepQueued) return this.#upkeep;
-    this.#isUpkeepQueued = true;
+  maintain(): Promise<void> {
+    if (this.#isMaintenanceQueued) return this.#maintenance;
+    this.#isMaintenanceQueued = true;
     const { files } = this;
-    return (this.#upkeep = this.#upkeep.then(async () => {
-      this.#isUpkeepQueued = false;
+    return (this.#maintenance = this.#maintenance.then(async () => {
+      this.#isMaintenanceQueued = false;
       try {
         await files.trim(
           () => this.mark.from,
@@ -317,14 +317,14 @@ export class Journal {
     }));
   }
 
-  #scheduleUpkeep(): void {
+  #scheduleMaintenance(): void {
     if (!this.isOn) return;
     const { timers, journal, platform } = this.#host;
-    this.#timer = timers.after(Math.min(UPKEEP_MS, journal.keepMs * SEGMENT_SHARE), () => {
-      this.#scheduleUpkeep();
+    this.#timer = timers.after(Math.min(MAINTENANCE_MS, journal.keepMs * SEGMENT_SHARE), () => {
+      this.#scheduleMaintenance();
       if (this.#isDue(platform.wall())) this.cut();
       void this.files.save();
-      void this.upkeep();
+      void this.maintain();
     });
   }
 

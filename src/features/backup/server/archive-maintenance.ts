@@ -16,8 +16,8 @@ const RETRY_MS = 15_000;
 /** Another leader notices a new timeline within a minute, and leaves a note. */
 const NOTICED_MS = 90_000;
 
-/** The upkeep of one leadership. */
-export class Upkeep {
+/** The maintenance of one leadership. */
+export class ArchiveMaintenance {
   /** When the newest proven snapshot was taken, in epoch milliseconds. Null if there is none. */
   provenMs: number | null = null;
   /** What is wrong with the newest snapshot or its proof, or "". */
