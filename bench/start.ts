@@ -21,7 +21,7 @@ import { quantile, sidesOf, TURN_FLAGS } from "./turns.ts";
 
 const BUILT = ["node dist/cli.js", "bun dist/cli.js", "deno run -A dist/cli.js", "build/proconsul"];
 const IN_A_CLONE = ["npm run agent", "bun run agent", "deno run -A agent.ts"];
-const PATIENCE_MS = 30_000;
+const WAIT_MS_MAX = 30_000;
 
 const { values: flags } = parseArgs({
   options: { side: TURN_FLAGS.side, only: TURN_FLAGS.only, rounds: { type: "string", default: "5" } },
@@ -69,7 +69,7 @@ async function firstWrite({ command, token }: Start): Promise<Figures> {
   await once(child, "spawn");
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
   try {
-    while (isRunning() && performance.now() - startMs < PATIENCE_MS) {
+    while (isRunning() && performance.now() - startMs < WAIT_MS_MAX) {
       // Consul holds a write that comes before its election for a random time, which would flatter us.
       if ((await ask("GET", "status/leader")).includes(":") && (await ask("PUT", "kv/a", token)) !== "") {
         const wallMs = performance.now() - startMs;

@@ -25,7 +25,7 @@ const { values: flags } = parseArgs({
   },
 });
 const [delayMs, requests] = [flags.delay, flags.requests].map(Number) as [number, number];
-const PATIENCE_MS = 60_000;
+const WAIT_MS_MAX = 60_000;
 
 /** A datacenter's local address (`near`), and the address at which the other datacenter reaches it (`far`). */
 interface Site {
@@ -98,7 +98,7 @@ function send(to: Running, method: string, path: string, body = ""): Promise<{ s
 }
 
 async function until(what: string, test: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + PATIENCE_MS;
+  const end = performance.now() + WAIT_MS_MAX;
   while (!(await test().catch(() => false))) {
     if (performance.now() > end) throw new Error(`timed out after a minute waiting until ${what}`);
     await sleep(100);
@@ -198,7 +198,7 @@ for (let round = 0; round < 20; round += 1) {
   await until("the instance here is found", async () => (await where()) === "dc1");
   const from = performance.now();
   await send(first, "PUT", "/v1/agent/check/fail/service:web");
-  while ((await where()) !== "dc2") if (performance.now() - from > PATIENCE_MS) throw new Error("no failover");
+  while ((await where()) !== "dc2") if (performance.now() - from > WAIT_MS_MAX) throw new Error("no failover");
   failovers.push(performance.now() - from);
 }
 failovers.sort((x, y) => x - y);

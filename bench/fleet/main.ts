@@ -25,7 +25,7 @@ const { values: flags } = parseArgs({
     "push-pull-ms": { type: "string", default: "30000" },
     "check-interval": { type: "string", default: "30s" },
     "idle-seconds": { type: "string", default: "30" },
-    "patience-seconds": { type: "string", default: "120" },
+    "timeout-seconds": { type: "string", default: "120" },
     only: { type: "string", default: "idle,leader,servers,agents" },
     code: { type: "string", default: fileURLToPath(new URL("../../", import.meta.url)) },
     profile: { type: "string" },
@@ -43,7 +43,7 @@ const gossipMs = count("gossip-ms");
 const probeMs = count("probe-ms");
 const pushPullMs = count("push-pull-ms");
 const idleMs = count("idle-seconds") * 1000;
-const patienceMs = count("patience-seconds") * 1000;
+const timeoutMs = count("timeout-seconds") * 1000;
 const only = flags.only.split(",");
 const unknown = only.find((name) => !["start", "idle", "leader", "servers", "agents"].includes(name));
 if (unknown !== undefined) throw new Error(`--only takes start, idle, leader, servers and agents, not ${unknown}`);
@@ -136,7 +136,7 @@ async function leaderView(tag = "", mustPass = false): Promise<(View & { at: num
 }
 
 async function leader(): Promise<View & { at: number }> {
-  for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(50)) {
+  for (const endMs = performance.now() + timeoutMs; performance.now() < endMs; await sleep(50)) {
     const view = await leaderView();
     if (view !== null) return view;
   }
@@ -185,7 +185,7 @@ async function untilWhole(tag: string, wanted: number, sinceMs: number): Promise
     let found = 0;
     while (
       (found = (await leaderView(tag, mustPass))?.instances ?? 0) < wanted &&
-      performance.now() - sinceMs < patienceMs
+      performance.now() - sinceMs < timeoutMs
     )
       await sleep(POLL_MS);
     const seconds = ((performance.now() - sinceMs) / 1000).toFixed(1);

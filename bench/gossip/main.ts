@@ -21,7 +21,7 @@ const { values: flags } = parseArgs({
   },
 });
 const [agents, servers, seconds] = [flags.agents, flags.servers, flags.seconds].map(Number) as [number, number, number];
-const PATIENCE_MS = 300_000;
+const WAIT_MS_MAX = 300_000;
 const POLL_MS = 100;
 const TICKS_PER_SECOND = 100;
 const KIB = 1024;
@@ -90,7 +90,7 @@ async function until(among: readonly Running[], status: number, count: number): 
   const started = performance.now();
   const waiting = new Set(among);
   while (waiting.size > 0) {
-    if (performance.now() - started > PATIENCE_MS)
+    if (performance.now() - started > WAIT_MS_MAX)
       throw new Error(`${waiting.size} agents do not list ${count} members`);
     for (const agent of waiting) if ((await members(agent, status)) === count) waiting.delete(agent);
     if (waiting.size > 0) await sleep(POLL_MS);

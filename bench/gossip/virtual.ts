@@ -30,7 +30,7 @@ const [size, seed, seconds] = [flags.members, flags.seed, flags.seconds].map(Num
 const SAMPLE_EVERY = 50;
 /** The members that the others join through, as they would through the servers. */
 const SEEDS = 3;
-const PATIENCE_MS = 900_000;
+const WAIT_MS_MAX = 900_000;
 const STEP_MS = 100;
 const RULES = lanRules("dc1");
 
@@ -89,7 +89,7 @@ class Pool {
     const { network } = this;
     const startMs = network.now;
     while (!network.hosts.every((host) => !host.isUp || holds(host))) {
-      if (network.now - startMs > PATIENCE_MS) return `NOT WITHIN ${PATIENCE_MS / 1000} s`;
+      if (network.now - startMs > WAIT_MS_MAX) return `NOT WITHIN ${WAIT_MS_MAX / 1000} s`;
       network.run(STEP_MS);
     }
     return `${((network.now - startMs) / 1000).toFixed(1)} s`;

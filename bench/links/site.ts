@@ -11,7 +11,7 @@ import { Network } from "../../test/system/clusters/network.ts";
 import { Links } from "../../test/system/slow-links/links.ts";
 
 const PLACES = 5;
-const PATIENCE_MS = 240_000;
+const WAIT_MS_MAX = 240_000;
 const TOKEN = randomUUID();
 const KEY = randomBytes(32).toString("base64");
 const ENV = { ...process.env, CHECKPOINT_DISABLE: "1", DENO_NO_UPDATE_CHECK: "1", CONSUL_HTTP_TOKEN: TOKEN };
@@ -24,7 +24,7 @@ process.on("exit", () => {
 /** Repeats `holds` until it returns something true. */
 export async function until<T>(what: string, holds: () => Promise<T>): Promise<T> {
   let failure: unknown = "it did not hold";
-  for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs; await sleep(200)) {
+  for (const endMs = performance.now() + WAIT_MS_MAX; performance.now() < endMs; await sleep(200)) {
     const result = await holds().catch((error: unknown) => void (failure = error));
     if (result) return result;
   }
@@ -45,7 +45,7 @@ export class Agent {
     const reply = await fetch(`http://${this.host}:8500/v1/${path}`, {
       method,
       headers: { "X-Consul-Token": TOKEN },
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(WAIT_MS_MAX),
       ...(body === undefined ? {} : { body }),
     });
     if (!reply.ok) throw new Error(`${path}: ${reply.status} ${await reply.text()}`);
@@ -78,7 +78,7 @@ export class Site {
   async run({ place, host }: Agent, line: string): Promise<void> {
     const [program, ...words] = [...place.enter, ...this.#command, ...line.split(" ")];
     const env = { ...ENV, CONSUL_HTTP_ADDR: `${host}:8500` };
-    await promisify(execFile)(program!, words, { cwd: this.dir, env, timeout: PATIENCE_MS, maxBuffer: 2 ** 28 });
+    await promisify(execFile)(program!, words, { cwd: this.dir, env, timeout: WAIT_MS_MAX, maxBuffer: 2 ** 28 });
   }
 
   /** Starts an agent at the next place. */

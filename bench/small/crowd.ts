@@ -40,7 +40,7 @@ export async function steadily(
 
 export class Crowd {
   readonly #agent: Container;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   readonly #connectionsMax: number;
   readonly #free: HttpCaller[] = [];
   readonly #busy = new Set<HttpCaller>();
@@ -49,9 +49,9 @@ export class Crowd {
   readonly #outcomes = new Map<string, number>();
   #queryId = 0;
 
-  constructor(agent: Container, { patience, connections }: Pick<Settings, "patience" | "connections">) {
+  constructor(agent: Container, { timeout, connections }: Pick<Settings, "timeout" | "connections">) {
     this.#agent = agent;
-    this.#patienceMs = 1000 * patience;
+    this.#timeoutMs = 1000 * timeout;
     this.#connectionsMax = connections;
     for (const socket of this.#sockets)
       socket.on("message", (reply) => {
@@ -116,7 +116,7 @@ export class Crowd {
 
   #inTime(outcome: Promise<string>): Promise<string> {
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, this.#patienceMs, "late");
+      const timer = setTimeout(resolve, this.#timeoutMs, "late");
       void outcome.then(resolve).then(() => clearTimeout(timer));
     });
   }

@@ -66,8 +66,8 @@ export class DailyWork {
       void this.#holdLock(agent);
     }
     void this.#watchFailures();
-    const writers = users.map((agent) => new Crowd(agent, { patience: 10, connections: 200 }));
-    const resolvers = users.map((agent) => new Crowd(agent, { patience: 3, connections: 0 }));
+    const writers = users.map((agent) => new Crowd(agent, { timeout: 10, connections: 200 }));
+    const resolvers = users.map((agent) => new Crowd(agent, { timeout: 3, connections: 0 }));
     const keyOf = (n: number): string => (n % 5 === 0 ? `watched/${(n / 5) % keys}` : `daily/${n % 500}`);
     void steadily(settings.writes, (n) => this.#timed("writes", writers[n % users.length]!.put(keyOf(n))));
     void steadily(settings.dns, (n) =>

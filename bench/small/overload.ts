@@ -27,7 +27,7 @@ export async function overload(datacenter: SmallDatacenter, figures: Figures): P
   const good = await goodRate(crowd, settings, settings.factor * before);
   if (settings.leave) crowd.hangUp();
   datacenter.note("phase", "recovery");
-  const [normal] = await Promise.all([secondsUntilNormal(agent), sleep(1000 * settings.patience + PROBE_MS)]);
+  const [normal] = await Promise.all([secondsUntilNormal(agent), sleep(1000 * settings.timeout + PROBE_MS)]);
   crowd.hangUp();
   const use = datacenter.use(fromMs);
   const harm = await work.harm();
@@ -78,7 +78,7 @@ async function goodRate(crowd: Crowd, settings: Settings, offered: number): Prom
 
 /** Probes overlap, so that one which hangs does not hide the moment of recovery. */
 async function secondsUntilNormal(agent: Container): Promise<number | string> {
-  const crowd = new Crowd(agent, { patience: 1, connections: NORMAL_PROBES });
+  const crowd = new Crowd(agent, { timeout: 1, connections: NORMAL_PROBES });
   const fromMs = performance.now();
   const passed = (): number => (performance.now() - fromMs) / 1000;
   /** When each probe succeeded, if it has. */

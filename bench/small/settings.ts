@@ -24,7 +24,7 @@ export interface Settings {
   at: "client" | "server";
   connections: number;
   /** The seconds after which their callers give up. */
-  patience: number;
+  timeout: number;
   /** The seconds of warming up, and the multiple of the best rate that is then offered. */
   warm: number;
   factor: number;
@@ -68,7 +68,7 @@ const COMMON: Settings = {
   kind: "write",
   at: "client",
   connections: 600,
-  patience: 5,
+  timeout: 5,
   warm: 20,
   factor: 3,
   leave: 0,
@@ -81,7 +81,7 @@ const DEFAULTS: Record<TrialName, Partial<Settings>> = {
   overload: {},
   day: { clients: 2, seconds: 180, services: 200, watches: 200, checks: 50, writes: 10, dns: 10 },
   idle: { servers: 3, seconds: 180 },
-  burst: { patience: 600 },
+  burst: { timeout: 600 },
   snapshot: { clients: 0 },
 };
 

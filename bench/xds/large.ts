@@ -16,7 +16,7 @@ import { cpuMs, here, memoryOf, put, start, TOKEN, turnOf, untilIdle } from "./a
 const { values: flags } = parseArgs({
   options: { only: { type: "string", default: "" }, tool: { type: "string", default: here("../../agent.ts") } },
 });
-const PATIENCE_MS = 60_000;
+const WAIT_MS_MAX = 60_000;
 const TOKENLESS = 50;
 
 /** Opens a stream that only reads. It resolves at the first answer, or at the end. */
@@ -39,7 +39,7 @@ async function withAgent(name: string, words: string[], use: (agent: AgentProces
     // The first stream and the first certificate load code.
     await send(agent, "GET", "/v1/agent/connect/ca/leaf/first");
     await open(TOKEN, [{ kind: "listener", node: { id: "first" }, resource_names: ["first"] }]);
-    const late = sleep(PATIENCE_MS, null, { ref: false }).then(
+    const late = sleep(WAIT_MS_MAX, null, { ref: false }).then(
       () => `not done after ${(cpuMs(agent) / 1000).toFixed(0)} s of CPU time`,
     );
     console.log(name.padEnd(34) + (await Promise.race([use(agent, open), late])));

@@ -25,7 +25,7 @@ const { values: flags } = parseArgs({
 const STREAMS = Number(flags.streams);
 const ROUNDS = Number(flags.rounds);
 const INSTANCES = 20;
-const PATIENCE_MS = 600_000;
+const WAIT_MS_MAX = 600_000;
 
 /** An instance of `api`, or its sidecar. The round decides its port. */
 function instance(at: number, round: number, isProxy: boolean): object {
@@ -71,11 +71,11 @@ async function measure(runtime: string, row: string): Promise<void> {
     const connect = async (some: typeof who): Promise<void> => {
       clients.push(...some.map(([token, proxy]) => new BenchClient(port, token, proxy)));
       const isServed = ({ counts }: BenchClient): boolean => counts.endpoints > 0 && (!isProxy || counts.secret > 0);
-      await within(PATIENCE_MS, "all are served", () => clients.every(isServed));
+      await within(WAIT_MS_MAX, "all are served", () => clients.every(isServed));
     };
     const isAccepted = async (): Promise<boolean> =>
       !(await send(agent, "GET", "/v1/agent/xds/clients")).text.includes('"pending"');
-    const untilAccepted = (): Promise<unknown> => within(PATIENCE_MS, "all have accepted everything", isAccepted);
+    const untilAccepted = (): Promise<unknown> => within(WAIT_MS_MAX, "all have accepted everything", isAccepted);
     // The first stream loads the code, which is no cost of each stream.
     await connect(who.splice(0, 1));
     await untilAccepted();

@@ -45,7 +45,7 @@ import { forwardingAddresses } from "./host/forwarding-addresses.ts";
 import { liveBytes } from "./host/collect-when-short.ts";
 import { cacheBytes, heapUse, residentUse } from "./host/heap-watch.ts";
 import { memoryLimit } from "./host/memory-limit.ts";
-import { patientTimeout } from "./checks/patient-timeout.ts";
+import { stallAwareTimeout } from "./checks/stall-aware-timeout.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { portNamed } from "./checks/service-ports.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
@@ -230,7 +230,7 @@ export class NodePlatform implements Platform {
 async function connectTcp(host: string, port: number, timeoutMs: number, tls?: ConnectionOptions): Promise<void> {
   const address = joinHostPort(host, port);
   const late = new AbortController();
-  const cancelTimeout = patientTimeout(timeoutMs, () => late.abort());
+  const cancelTimeout = stallAwareTimeout(timeoutMs, () => late.abort());
   try {
     (await dialCheck({ host, port }, tls, late.signal)).destroy();
   } catch (error) {

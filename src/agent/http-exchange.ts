@@ -2,7 +2,7 @@
 // whole reply, because a server whose client hangs up logs a broken pipe.
 // Uses the platform's HTTP client if it has one, and `fetch` otherwise.
 import type { Timers } from "../host/timers.ts";
-import { inPatientTime, unlessAborted } from "../host/unless-aborted.ts";
+import { withStallAwareTimeout, unlessAborted } from "../host/unless-aborted.ts";
 import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
@@ -57,7 +57,7 @@ export function exchange(
   signal: AbortSignal,
 ): Promise<Exchange> {
   return new Promise((resolve, reject) => {
-    const drained: Promise<void> = inPatientTime(timers, timeoutMs, signal, async (inner) => {
+    const drained: Promise<void> = withStallAwareTimeout(timers, timeoutMs, signal, async (inner) => {
       const reply = await send({ ...asked, signal: inner }, platform);
       const { status, reason, retryAfter } = reply;
       const answer = (kept: Uint8Array): void => resolve({ status, reason, retryAfter, body: kept, drained });

@@ -12,7 +12,7 @@ import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 import { wasMissed } from "../util/missed-deadline.ts";
-import { JITTER_MS, PatientDeadline, RENEWAL_WATCH_MS } from "../util/patient-deadline.ts";
+import { JITTER_MS, StallAwareDeadline, RENEWAL_WATCH_MS } from "../util/stall-aware-deadline.ts";
 import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
 import { isSameKept, type KeptCheck, outputPaidAt, reasonPaidAt, renewedExpiry } from "./kept-check.ts";
@@ -99,7 +99,7 @@ interface Entry {
   /** How late the current run started. */
   lateMs: number;
   /** Decides when a running TTL has expired. Null if the agent sleeps. */
-  expiry: PatientDeadline | null;
+  expiry: StallAwareDeadline | null;
   /** The output of the last TTL update; "" before the first. */
   pushed: string;
   /** When to sync a deferred output change to the catalog. */
@@ -332,7 +332,7 @@ export class CheckScheduler {
 
   #watchTtl(now: number, entry: Entry): void {
     if (entry.spec.kind !== "ttl" || entry.dueAt === null || this.#rounds !== null) return;
-    entry.expiry = new PatientDeadline(now, entry.dueAt - now, RENEWAL_WATCH_MS);
+    entry.expiry = new StallAwareDeadline(now, entry.dueAt - now, RENEWAL_WATCH_MS);
     entry.dueAt = entry.expiry.tickAt;
   }
 

@@ -51,7 +51,7 @@ export const LEASE_MS = 10_000;
 /** A blocking query polls this often while it waits for its turn. Many of them slow down: see `REREAD_EACH_MS`. */
 export const POLL_MIN_MS = 1_000;
 /** A queue that moves extends the time limit of a replica's first read, or of a request for a lock, up to this. */
-export const PATIENCE_MS = 60_000;
+export const QUEUED_MS_MAX = 60_000;
 /** A timeout names a refusal by a full agent that is at most this old. Refused requests ask about once a second. */
 export const FULL_MS = 3_000;
 /** The clients of a process share at most this many values: two for each address. */

@@ -10,9 +10,9 @@ export function noteStall(core: GossipCore, ms: number): void {
   if (core.now - core.stalledMs < Math.min(ms, probeTimeoutMs)) return;
   core.stalledMs = core.now;
   core.awareness.apply(1 + Math.floor(ms / probeIntervalMs));
-  const patienceMs = Math.min(ms, probeIntervalMs);
+  const graceMs = Math.min(ms, probeIntervalMs);
   if (core.probe !== null) {
-    core.probe.deadlineMs = Math.max(core.probe.deadlineMs, core.now + patienceMs);
+    core.probe.deadlineMs = Math.max(core.probe.deadlineMs, core.now + graceMs);
   }
   if (core.suspicionAtMs === Infinity) return;
   let nextMs = Infinity;

@@ -2,7 +2,7 @@
 // the rest of the agent share it, so an agent owns exactly one real timer on any runtime.
 import type { Platform } from "../platform.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
-import { PatientDeadline } from "../util/patient-deadline.ts";
+import { StallAwareDeadline } from "../util/stall-aware-deadline.ts";
 
 /** Long work waits at most this long for new connections, so that it goes on in a flood of them. */
 const ARRIVALS_MS_MAX = 20;
@@ -22,7 +22,7 @@ class PendingTimer implements Timer {
   /** Its entry in the heap of timers that must wake a sleeping agent. */
   lasting: HeapEntry<PendingTimer> | null = null;
   /** If it has one, its `entry` is for the next tick. */
-  deadline: PatientDeadline | null = null;
+  deadline: StallAwareDeadline | null = null;
 
   constructor(at: number, fire: () => void) {
     this.at = at;
@@ -94,11 +94,11 @@ export class Timers {
   /**
    * Like `after`, for a wait that ends in a verdict on somebody else: this agent's own delays do not count. An agent
    * that sleeps cannot tell them from its sleep, and gets a plain timer.
-   * @param watchMs as in `PatientDeadline`.
+   * @param watchMs as in `StallAwareDeadline`.
    */
-  patiently(limitMs: number, fire: () => void, lasting = false, watchMs: number = limitMs): Timer {
+  afterExcludingStalls(limitMs: number, fire: () => void, lasting = false, watchMs: number = limitMs): Timer {
     if (this.#platform.alarmAt !== undefined) return this.after(limitMs, fire, lasting);
-    const deadline = new PatientDeadline(this.now, limitMs, watchMs);
+    const deadline = new StallAwareDeadline(this.now, limitMs, watchMs);
     const timer = new PendingTimer(deadline.at, fire);
     timer.deadline = deadline;
     timer.entry = this.#heap.push(deadline.tickAt, timer);

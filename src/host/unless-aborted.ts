@@ -46,7 +46,7 @@ export async function inTime<T>(
 }
 
 /** Like `inTime`, but the agent's own delays do not count. */
-export const inPatientTime = <T>(
+export const withStallAwareTimeout = <T>(
   timers: Timers,
   timeoutMs: number,
   signal: AbortSignal,
@@ -54,7 +54,7 @@ export const inPatientTime = <T>(
   late?: string,
 ): Promise<T> =>
   inTime(
-    { after: timers.patiently.bind(timers), cancel: timers.cancel.bind(timers) },
+    { after: timers.afterExcludingStalls.bind(timers), cancel: timers.cancel.bind(timers) },
     timeoutMs,
     signal,
     attempt,

@@ -191,7 +191,7 @@ export class RaftCore {
   }
 }
 
-/** What is known about one stretch of a peer's silence (patience.ts). */
+/** What is known about one stretch of a peer's silence (grace-period.ts). */
 export interface Silence {
   /** When the peer was last heard. Hearing it again ends this silence. */
   readonly sinceMs: number;

@@ -1,5 +1,5 @@
-// Stretches the timeouts that a far peer could not meet (DESIGN.md, "Distance"). Like patience, this only delays
-// campaigns and stepping down. The leader's own lease never grows.
+// Stretches the timeouts that a far peer could not meet (DESIGN.md, "Distance"). Like the grace period, this only
+// delays campaigns and stepping down. The leader's own lease never grows.
 import type { RaftCore } from "./core.ts";
 import type { Progress } from "./progress.ts";
 

@@ -2,7 +2,7 @@
 import type { RaftCore } from "./core.ts";
 import { votersSlackMs } from "./distance.ts";
 import { LEASE_SHARE } from "./options.ts";
-import { probeAtMs, patientUntilMs } from "./patience.ts";
+import { probeAtMs, graceEndsMs } from "./grace-period.ts";
 
 /** The first campaign gets a quarter to half of the election timeout. Each retry doubles that. */
 const FIRST_CAMPAIGN_DIVISOR = 8;
@@ -34,11 +34,11 @@ export function setElectionDeadline(core: RaftCore, atMs: number): void {
   core.wasPutOff = false;
 }
 
-/** When a server that does not lead will campaign. The random part of its timeout also follows a patient wait. */
+/** When a server that does not lead will campaign. The random part of its timeout also follows a grace period. */
 export function campaignAtMs(core: RaftCore): number {
   if (core.leader === null) return core.electionDeadlineMs;
   const randomMs = core.electionTimeoutMs - core.timings.electionTimeoutMs;
-  return Math.max(core.electionDeadlineMs, patientUntilMs(core, core.leader, core.lastHeardMs) + randomMs);
+  return Math.max(core.electionDeadlineMs, graceEndsMs(core, core.leader, core.lastHeardMs) + randomMs);
 }
 
 /** When such a server next probes or campaigns. */

@@ -4,7 +4,7 @@ import type { RaftCore } from "./core.ts";
 import { campaignAtMs, followerDeadlineMs, restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
 import { Leadership } from "./leader-state.ts";
 import { hearsQuorum } from "./lease.ts";
-import { onProbeAccepted, probeIfDue, stopWaitingFor, patientUntilMs } from "./patience.ts";
+import { onProbeAccepted, probeIfDue, stopWaitingFor, graceEndsMs } from "./grace-period.ts";
 import { becomeCandidate, becomeFollower, becomePreCandidate } from "./role.ts";
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
@@ -29,7 +29,7 @@ export function onProbeResult(core: RaftCore, peer: string, isOpen: boolean): vo
   if (!isOpen) return stopWaitingFor(core, peer);
   onProbeAccepted(core, peer);
   // The leader's process exists, but it may have stepped down or restarted. Only then does it answer a pre-vote.
-  if (peer === core.leader && core.isVoter && isPatient(core)) {
+  if (peer === core.leader && core.isVoter && isInGracePeriod(core)) {
     core.send(peer, voteRequest(core, core.term + 1, true, false));
   }
 }
@@ -186,7 +186,7 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
     return;
   }
   if (from === core.leader && term > core.term) stopWaitingFor(core, from);
-  if (preVote && isPatient(core)) {
+  if (preVote && isInGracePeriod(core)) {
     core.drop("leader-alive");
     return;
   }
@@ -247,9 +247,9 @@ function isLeaderAlive(core: RaftCore): boolean {
  * True if a follower still waits for a slow leader. A leader always counts: after a stall it reads pre-votes before it
  * has heard its quorum again, and its next heartbeat decides whether it steps down.
  */
-function isPatient(core: RaftCore): boolean {
+function isInGracePeriod(core: RaftCore): boolean {
   if (core.leadership !== null) return true;
-  return core.leader !== null && core.now < patientUntilMs(core, core.leader, core.lastHeardMs);
+  return core.leader !== null && core.now < graceEndsMs(core, core.leader, core.lastHeardMs);
 }
 
 /** A granted vote is sent only once it is durable. A pre-vote promises nothing. */

@@ -7,7 +7,7 @@
 // TimeoutNow gives up its lease for the rest of its term.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
-import { probeIfDue, probeIntervalMs, patientUntilMs } from "./patience.ts";
+import { probeIfDue, probeIntervalMs, graceEndsMs } from "./grace-period.ts";
 import type { Progress } from "./progress.ts";
 import { graceMs, witnessAwaitedUntilMs } from "./witness.ts";
 
@@ -44,7 +44,7 @@ export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
       ? -Infinity
       : Math.max(
           contactOf(core, lead, progress) + core.timings.electionTimeoutMs,
-          patientUntilMs(core, progress.id, progress.lastContactMs),
+          graceEndsMs(core, progress.id, progress.lastContactMs),
           witnessAwaitedUntilMs(core, lead, progress),
         );
   return core.now < lead.reached(core, Infinity, awaitedUntil);

@@ -8,7 +8,7 @@ import { becomeFollower } from "./role.ts";
 import type { SnapshotPoint } from "./types.ts";
 
 /** How much log may be retained for a follower that is receiving an older snapshot, in units of `trailingEntries`. */
-const PATIENCE = 4;
+const RETAINED_MAX = 4;
 /** For how many election timeouts it may be silent. Its replies wait behind the snapshot, on the link and the disk. */
 const SILENCE = 20;
 
@@ -46,7 +46,7 @@ function spareFollowers(core: RaftCore, wanted: number, lowest: number): number 
       if (progress.sparedEntries <= 0 || needed < core.log.baseIndex) continue;
     }
     if (core.now - progress.lastContactMs >= SILENCE * core.timings.electionTimeoutMs) continue;
-    if (core.snapshotIndex - needed > PATIENCE * core.limits.trailingEntries) continue;
+    if (core.snapshotIndex - needed > RETAINED_MAX * core.limits.trailingEntries) continue;
     index = Math.min(index, Math.max(needed, lowest));
   }
   return index;

@@ -64,10 +64,10 @@ export interface RaftTimings {
    */
   electionTimeoutMs: number;
   /**
-   * The longest wait for a silent server that still accepts connections, in place of T (patience.ts). Absent, or at
+   * The longest wait for a silent server that still accepts connections, in place of T (grace-period.ts). Absent, or at
    * most T: no longer than for a dead one.
    */
-  patienceMs?: number;
+  gracePeriodMs?: number;
   /**
    * How long the leader may read locally, from the start of a round that a quorum acknowledged. At most 0.9 T. 0
    * disables the lease.

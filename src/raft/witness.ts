@@ -14,7 +14,7 @@ import { LEASE_SHARE } from "./options.ts";
 import type { Progress } from "./progress.ts";
 
 /** Witnesses are needed once the other voters are silent or lag for this fraction of the election timeout. */
-const PATIENCE_DIVISOR = 4;
+const WAIT_DIVISOR = 4;
 /** How often a witness that is not needed receives new entries. */
 const BEHIND_MS = 1000;
 /** How often it receives a heartbeat if there are no new entries. */
@@ -40,12 +40,12 @@ const matchOf = ({ isWitness, state, match }: Progress): number => (isWitness ||
 
 /** Checks, at every heartbeat, whether a quorum without witnesses is replying and keeping up. */
 export function updateWitnessNeed(core: RaftCore, lead: Leadership): void {
-  const patienceMs = core.timings.electionTimeoutMs / PATIENCE_DIVISOR;
+  const waitMs = core.timings.electionTimeoutMs / WAIT_DIVISOR;
   const heldIndex = lead.reached(core, core.persistence.stableIndex, matchOf);
   if (heldIndex >= lead.awaited.index) lead.awaited = { index: core.log.lastIndex, sinceMs: core.now };
   const wasNeeded = lead.isWitnessNeeded;
   lead.isWitnessNeeded =
-    core.now - lead.awaited.sinceMs >= patienceMs || core.now - lead.reached(core, core.now, contactOf) >= patienceMs;
+    core.now - lead.awaited.sinceMs >= waitMs || core.now - lead.reached(core, core.now, contactOf) >= waitMs;
   if (!wasNeeded || !lead.isWitnessNeeded) lead.witnessNeededMs = core.now;
   if (!lead.isWitnessNeeded) lead.restFromRound = Infinity;
   else if (core.now - lead.witnessNeededMs >= REST_AFTER * core.timings.electionTimeoutMs)

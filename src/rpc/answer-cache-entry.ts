@@ -49,9 +49,9 @@ const RETRY_MAX_MS = 5000;
  * How long to wait for the servers before falling back to the cached answer. Resolvers give up after 5 s, and a
  * prepared query takes up to 4 s.
  */
-const PATIENCE_MS = 4200;
+const WAIT_MS_MAX = 4200;
 /** The shorter wait that applies if the last attempt failed. */
-const PATIENCE_AFTER_FAILURE_MS = 500;
+const WAIT_AFTER_FAILURE_MS = 500;
 /** The maximum wait for a request whose index is ahead of the cached answer's. */
 const FOREIGN_INDEX_WAIT_MS = 1000;
 
@@ -171,8 +171,8 @@ export class KeptAnswer<R> {
     if (this.#answer === null || this.#ageMs > staleIfErrorMs) return answer;
     return new Promise((resolve, reject) => {
       const instead = (): void => resolve(this.#shown);
-      const patienceMs = this.#hasFailed ? PATIENCE_AFTER_FAILURE_MS : PATIENCE_MS;
-      const timer = timers.at(atMs + patienceMs, instead);
+      const limitMs = this.#hasFailed ? WAIT_AFTER_FAILURE_MS : WAIT_MS_MAX;
+      const timer = timers.at(atMs + limitMs, instead);
       const end = (settle: () => void): void => {
         timers.cancel(timer);
         settle();

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import axe from "axe-core";
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
-import { eventually, PATIENCE_MS } from "../support/eventually.ts";
+import { eventually, WAIT_MS_MAX } from "../support/eventually.ts";
 
 export function launchBrowser(): Promise<Browser> {
   const onPath = (process.env.PATH ?? "").split(delimiter).map((dir) => join(dir, "chromium"));
@@ -30,7 +30,7 @@ export class Visitor {
 
   private constructor(page: Page) {
     this.page = page;
-    page.setDefaultTimeout(Number(process.env.PAGE_PATIENCE_MS ?? PATIENCE_MS));
+    page.setDefaultTimeout(Number(process.env.PAGE_TIMEOUT_MS ?? WAIT_MS_MAX));
     page.on("pageerror", (error) => this.#faults.push(`${error.stack}`));
     page.on("console", (message) => {
       // Chromium also logs every 403 and 404.

@@ -10,7 +10,7 @@ import { gather } from "../../src/doctor/gather-facts.ts";
 import { Transport } from "../../src/client/transport.ts";
 import { Machine } from "../features/setup/machines.ts";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
-import { PATIENCE_MS } from "../support/eventually.ts";
+import { WAIT_MS_MAX } from "../support/eventually.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { HOSTILE, type Operations, startOperations, startReceivers } from "./operations-scene.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
@@ -212,7 +212,7 @@ test("a token without the rights is told what it lacks, and gets no controls", a
   await using visitor = await visit("cluster/backups", token);
   await visitor.sees(/not allowed to read the state of backups.*operator = "read"/);
   await visitor.click("link", "Doctor");
-  const facts = await gather(new Transport({ address: scene.base, token }), AbortSignal.timeout(PATIENCE_MS), String);
+  const facts = await gather(new Transport({ address: scene.base, token }), AbortSignal.timeout(WAIT_MS_MAX), String);
   const unchecked = new Set(judge(facts as Facts).Unchecked.map(({ Check }) => Check));
   await visitor.sees(`0 checks passed, and ${unchecked.size} could not be made`);
   await visitor.sees(/not allowed.*operator = "read" agent_prefix/);

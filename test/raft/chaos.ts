@@ -88,7 +88,7 @@ export class Chaos extends Group {
   constructor(seed: number, options: GroupOptions = {}) {
     super({
       ...options,
-      timings: { commitNotifyMs: (seed % 3) * 4, patienceMs: (seed % 7) * 40, ...options.timings },
+      timings: { commitNotifyMs: (seed % 3) * 4, gracePeriodMs: (seed % 7) * 40, ...options.timings },
       limits: {
         maxEntriesPerMessage: [4, 8, 16, 64, 1024][seed % 5]!,
         maxEntriesPerCommit: [1, 3, 1024][seed % 3]!,

@@ -7,7 +7,7 @@ import { pick } from "./streams.ts";
 import type { World } from "./world.ts";
 
 const LOOK_MS = 500;
-const PATIENCE_MS = 5000;
+const WAIT_MS_MAX = 5000;
 const UPGRADE_MS = 100;
 
 export class Operator {
@@ -136,6 +136,6 @@ export function ask(
 ): Promise<{ status: number; body: string } | null> {
   return Promise.race([
     agent.request(method, target, body).catch(() => null),
-    world.sleep(PATIENCE_MS).then(() => null),
+    world.sleep(WAIT_MS_MAX).then(() => null),
   ]);
 }

@@ -142,7 +142,7 @@ export class SimAgent implements SeamNode {
     return this.#frozen !== null;
   }
 
-  get patienceMs(): number {
+  get gracePeriodMs(): number {
     return this.running?.agent.config.raft.heartbeatTimeoutMs ?? 0;
   }
 

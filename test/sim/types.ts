@@ -30,7 +30,7 @@ export interface SimNode {
   /** True if it forwards requests to another datacenter, where any server may answer. */
   readonly isFar?: boolean;
   /** The longest that it may wait for a stalled server. */
-  readonly patienceMs?: number;
+  readonly gracePeriodMs?: number;
   readonly clock?: { readonly lateSumMs: number };
 }
 

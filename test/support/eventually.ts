@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { assertInTime } from "./time-bounds.ts";
 
 /** How long a test waits for anything that must happen. It is generous, because the machine may be overloaded. */
-export const PATIENCE_MS = 180_000;
+export const WAIT_MS_MAX = 180_000;
 /** The `timeout` of a test that could hang. It leaves `eventually` the time to say what was missing. */
 export const HUNG_MS = 300_000;
 /** How long a test waits for a listener to close a connection. After two minutes, it would do so for idleness. */
@@ -18,9 +18,11 @@ const PAUSE = { cheapMs: 50, perAttempt: 3, maxMs: 1500 };
 type What = string | (() => string);
 type Held<T> = Promise<NonNullable<Exclude<T, false>>>;
 
-/** Polls `holds` and returns its first result that is not false, null or undefined. @throws Error after `PATIENCE_MS`. */
+/**
+ * Polls `holds` and returns its first result that is not false, null or undefined. @throws Error after `WAIT_MS_MAX`.
+ */
 export function eventually<T>(what: What, holds: () => T | Promise<T>): Held<T> {
-  return poll(PATIENCE_MS, what, holds);
+  return poll(WAIT_MS_MAX, what, holds);
 }
 
 /** Like `eventually`, but an error from `holds` means "not yet", as when a server is still starting. */
@@ -42,7 +44,7 @@ export function eventuallyWorks<T>(what: What, holds: () => T | Promise<T>): Hel
 /** Like `eventually`, where the limit is a promise of the product. See time-bounds.ts. */
 export async function within<T>(limitMs: number, what: What, holds: () => T | Promise<T>): Held<T> {
   const fromMs = performance.now();
-  const value = await poll(Math.max(limitMs, PATIENCE_MS), what, holds);
+  const value = await poll(Math.max(limitMs, WAIT_MS_MAX), what, holds);
   assertInTime(textOf(what), performance.now() - fromMs, limitMs);
   return value;
 }

@@ -12,7 +12,7 @@ import { parseJson } from "../../src/util/json.ts";
 import { freePorts } from "./ports.ts";
 import { childEnvironment, type RuntimeName, runtimeCommand } from "../system/conformance/agent-process.ts";
 import { toolFile } from "./built.ts";
-import { eventually, PATIENCE_MS } from "./eventually.ts";
+import { eventually, WAIT_MS_MAX } from "./eventually.ts";
 
 export { eventually, temporaryDir } from "./eventually.ts";
 export { killTree } from "./kill-tree.ts";
@@ -59,9 +59,9 @@ export interface AgentProcess {
   readonly ports: Ports;
   /** Its stdout and stderr so far. */
   log(): string;
-  /** Sends a request; an object is sent as JSON. @throws when no answer comes within `PATIENCE_MS`. */
+  /** Sends a request; an object is sent as JSON. @throws when no answer comes within `WAIT_MS_MAX`. */
   send(method: string, path: string, body?: BodyInit | object, headers?: Record<string, string>): Promise<Answer>;
-  /** Sends SIGTERM, then SIGKILL after `PATIENCE_MS`. Returns the exit code, or null if it had to be killed. */
+  /** Sends SIGTERM, then SIGKILL after `WAIT_MS_MAX`. Returns the exit code, or null if it had to be killed. */
   stop(): Promise<number | null>;
   /** Sends SIGKILL, so the agent cannot clean up. */
   kill9(): Promise<void>;
@@ -205,7 +205,7 @@ class RunningAgent implements AgentProcess {
       method,
       headers,
       redirect: "manual",
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(WAIT_MS_MAX),
       ...(plain === undefined ? {} : { body: plain as BodyInit }),
     });
     const text = await response.text();
@@ -214,7 +214,7 @@ class RunningAgent implements AgentProcess {
 
   async stop(): Promise<number | null> {
     this.#child.kill("SIGTERM");
-    const force = setTimeout(() => this.#child.kill("SIGKILL"), PATIENCE_MS);
+    const force = setTimeout(() => this.#child.kill("SIGKILL"), WAIT_MS_MAX);
     const code = await this.#ended;
     clearTimeout(force);
     return code;

@@ -19,7 +19,7 @@ const KEY = "CASE length(CAST(k AS TEXT)) WHEN length(k) THEN CAST(k AS TEXT) EL
 export class SqlTables implements TableStorage {
   readonly #storage: Storage;
   readonly #live: OpenShelf;
-  readonly #patient = new Map<string, WriteBehindTable>();
+  readonly #writeBehind = new Map<string, WriteBehindTable>();
   #transactions = 0;
 
   /** Deletes the staged rows that an earlier instance left. */
@@ -33,9 +33,9 @@ export class SqlTables implements TableStorage {
     const later = this.#storage.later?.bind(this.#storage);
     if (later === undefined) return this.#live.table(name);
     const table =
-      this.#patient.get(name) ??
+      this.#writeBehind.get(name) ??
       new WriteBehindTable(name, this.#live.table(name), later, () => this.#transactions === 0);
-    this.#patient.set(name, table);
+    this.#writeBehind.set(name, table);
     return table;
   }
 

@@ -17,7 +17,7 @@ const SHARED_MS = 1000;
 /** The clock stands still while a request does no I/O, so a loop of reads would never see an answer grow old. */
 const USES_MAX = 1000;
 /** The first read may have been cancelled without a trace. After this long, another takes its place. */
-const PATIENCE_MS = 500;
+const WAIT_MS_MAX = 500;
 /** How often a read looks whether the first has its answer. */
 const LOOK_MS = 5;
 const ANSWER_BYTES_MAX = 256 * 1024;
@@ -78,7 +78,7 @@ export async function sharedRead(
   for (;;) {
     const call = calls.get(key);
     if (call === undefined || call.askedAtMs <= oldestMs || ++call.uses > USES_MAX) return first(key, target, ask);
-    while (call.answer === undefined && Date.now() - call.askedAtMs < PATIENCE_MS)
+    while (call.answer === undefined && Date.now() - call.askedAtMs < WAIT_MS_MAX)
       await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
     if (call.answer === null) return ask();
     if (call.answer !== undefined && Date.now() < call.answer.deadlineMs)

@@ -10,7 +10,7 @@ import { text } from "../../../src/util/bytes.ts";
 import { dialReason } from "../sockets/dial-error.ts";
 import { httpCall } from "../http/client.ts";
 import { Tail } from "../../../src/util/tail.ts";
-import { patientTimeout } from "./patient-timeout.ts";
+import { stallAwareTimeout } from "./stall-aware-timeout.ts";
 
 type DockerSpec = CheckSpec & { kind: "docker" };
 
@@ -30,7 +30,7 @@ const ADVICE: Record<string, string> = {
 export async function probeDocker(spec: DockerSpec, stopped: AbortSignal): Promise<CheckOutcome> {
   const host = process.env["DOCKER_HOST"] || DEFAULT_HOST;
   const timeout = new AbortController();
-  const cancelTimeout = patientTimeout(spec.timeoutMs, () => timeout.abort());
+  const cancelTimeout = stallAwareTimeout(spec.timeoutMs, () => timeout.abort());
   const signal = AbortSignal.any([stopped, timeout.signal]);
   const tail = new Tail(spec.outputBytesMax);
   try {

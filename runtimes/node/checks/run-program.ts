@@ -6,7 +6,7 @@ import type { ExecOptions, ExecResult } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { Tail } from "../../../src/util/tail.ts";
 import { killChild, launchOf } from "../host/launch.ts";
-import { patientTimeout } from "./patient-timeout.ts";
+import { stallAwareTimeout } from "./stall-aware-timeout.ts";
 
 /** How long to wait for output after the program exits. One of its children may hold the pipe open forever. */
 const OUTPUT_GRACE_MS = 200;
@@ -66,7 +66,7 @@ class Run {
   follow(failed: (error: NodeJS.ErrnoException) => void): void {
     const { timeoutMs, stdin, signal } = this.#options;
     const child = this.#child;
-    this.#cancelTimeout = patientTimeout(timeoutMs, () => {
+    this.#cancelTimeout = stallAwareTimeout(timeoutMs, () => {
       this.#timedOut = true;
       this.#killGroup();
     });
@@ -98,7 +98,7 @@ class Run {
     const { pid } = this.#child;
     this.#isKilled = true;
     this.#cancelTimeout?.();
-    this.#cancelTimeout = patientTimeout(KILL_GRACE_MS, () => this.#end());
+    this.#cancelTimeout = stallAwareTimeout(KILL_GRACE_MS, () => this.#end());
     if (pid === undefined) return;
     if (process.platform === "win32") return killChild(this.#child, "SIGKILL");
     try {

@@ -6,7 +6,7 @@ import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { dialReason } from "../sockets/dial-error.ts";
 import { sendDatagram, withUdpSocket } from "../sockets/udp-socket.ts";
-import { patientTimeout } from "./patient-timeout.ts";
+import { stallAwareTimeout } from "./stall-aware-timeout.ts";
 import { portNamed } from "./service-ports.ts";
 
 /** Runs the check once. */
@@ -18,7 +18,7 @@ export async function probeUdp(
   const target = splitAddress(address, (name) => portNamed(name, "udp"));
   if (typeof target === "string") return failed(target);
   const timeout = new AbortController();
-  const cancelTimeout = patientTimeout(timeoutMs, () => timeout.abort());
+  const cancelTimeout = stallAwareTimeout(timeoutMs, () => timeout.abort());
   let isConnected = false;
   try {
     await withUdpSocket(target, AbortSignal.any([signal, timeout.signal]), (socket) => {

@@ -3,7 +3,7 @@ import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { onDisk } from "./thread-pool.ts";
 
-const PATIENCE_MS = 1000;
+const WAIT_MS_MAX = 1000;
 const known = new Map<string, StatsFs>();
 const pending = new Map<string, Promise<StatsFs | null>>();
 
@@ -16,7 +16,7 @@ export function diskSpace(directory: string): Promise<StatsFs | null> {
 
 function ask(directory: string): Promise<StatsFs | null> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => resolve(known.get(directory) ?? null), PATIENCE_MS);
+    const timer = setTimeout(() => resolve(known.get(directory) ?? null), WAIT_MS_MAX);
     onDisk(() => statfs(directory))
       .finally(() => {
         clearTimeout(timer);

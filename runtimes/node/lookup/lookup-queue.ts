@@ -40,7 +40,7 @@ interface Outcome {
 }
 
 /** A thread usually comes free within this time, and then no forecast is needed. */
-const PATIENCE_MS = 50;
+const FIRST_FORECAST_MS = 50;
 const FORECAST_PAUSE_MS = 1000;
 const WAIT_MS_MAX = 30_000;
 const SLOW_MS = 3000;
@@ -71,7 +71,7 @@ export class LookupQueue {
       const entry = { question, settle, deadlineMs: performance.now() + WAIT_MS_MAX };
       if (this.#free.open > 0) return this.#start(entry, "open");
       this.#waiting.add(entry);
-      this.#forecastAfter(entry, PATIENCE_MS);
+      this.#forecastAfter(entry, FIRST_FORECAST_MS);
       if (this.#isQuick(entry)) this.#advance();
     }).finally(() => this.#pending.delete(key));
     this.#pending.set(key, answer);

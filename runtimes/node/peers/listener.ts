@@ -48,7 +48,7 @@ const isHandedSockets = ({ security, admit, perClientMax }: CallListenerOptions)
   NEEDS_SOCKETS || security !== undefined || admit !== undefined || perClientMax !== undefined;
 
 /** How long a port waits for its callers. */
-export interface CallPatience {
+export interface CallTimeouts {
   /** Between two calls on a connection. */
   readonly idleMs: number;
   /** How far a body may fall behind the lowest rate. */
@@ -58,7 +58,7 @@ export interface CallPatience {
 /** Creates the HTTP server of a port. `serve` gets the calls that `options.security` admits. */
 export function callServer(
   options: CallListenerOptions,
-  { idleMs, bodyMs }: CallPatience,
+  { idleMs, bodyMs }: CallTimeouts,
   serve: RequestListener,
 ): Server {
   return httpServer(

@@ -16,7 +16,7 @@ const SECRET_CHARS_MAX = 8192;
 /** How long a refusal or a fallback is cached. It is short because the token may be about to be created. */
 const UNRESOLVED_TTL_MS = 1000;
 /** How long `extend-cache` waits for a refresh before it uses the cached rights. DNS clients give up after 5 s. */
-const PATIENCE_MS = 2000;
+const WAIT_MS_MAX = 2000;
 /** The accessor of every token while the other agent has no ACLs. */
 export const INACTIVE_ACCESSOR = "acls-not-active";
 
@@ -125,7 +125,7 @@ export class RemoteRights {
     const { timers, acl } = this.#host;
     const canExtend = acl.downPolicy === "extend-cache" && this.#tokens.get(secret) !== undefined;
     const ready = new Promise<void>((resolve) => {
-      const timer = canExtend ? timers.after(PATIENCE_MS, resolve) : null;
+      const timer = canExtend ? timers.after(WAIT_MS_MAX, resolve) : null;
       void this.#fetch(secret).then(() => {
         this.#fetches.delete(secret);
         timers.cancel(timer);

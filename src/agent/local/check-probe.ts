@@ -15,7 +15,7 @@ import {
 import { withoutPasswords } from "../../check/mask-passwords.ts";
 import type { CheckSpec, SystemCheckSpec } from "../../check/spec.ts";
 import type { Timers } from "../../host/timers.ts";
-import { inPatientTime, unlessAborted } from "../../host/unless-aborted.ts";
+import { withStallAwareTimeout, unlessAborted } from "../../host/unless-aborted.ts";
 import type { Platform } from "../../platform.ts";
 import { unreachable } from "../../util/assert.ts";
 import { text } from "../../util/bytes.ts";
@@ -118,7 +118,7 @@ async function probeTcp(
     const tls = spec.useTls ? spec : undefined;
     const connect = (inner: AbortSignal): Promise<void> =>
       unlessAborted(tcp.connect(address.host, address.port, spec.timeoutMs, tls, inner), inner);
-    await inPatientTime(timers, spec.timeoutMs, signal, connect, late);
+    await withStallAwareTimeout(timers, spec.timeoutMs, signal, connect, late);
     return tcpSuccess(spec.address, spec.useTls);
   } catch (error) {
     return tcpFailure(reasonOf(error));
@@ -138,7 +138,7 @@ async function probeHttp2(
   const place = splitAddress(address, platform.portNamed);
   if (typeof place === "string") return failed(place);
   try {
-    return await inPatientTime(timers, timeoutMs, signal, async (inner) => {
+    return await withStallAwareTimeout(timers, timeoutMs, signal, async (inner) => {
       const to = { address, tls: useTls ? spec : null, signal: inner };
       if (kind === "h2ping") {
         await unlessAborted(http2.ping(to), inner);

@@ -11,7 +11,7 @@ import {
   FULL_MS,
   LANE_SIZES,
   LEASE_MS,
-  PATIENCE_MS,
+  QUEUED_MS_MAX,
 } from "../retries-and-timeouts.ts";
 import { RequestLane } from "./lane.ts";
 
@@ -98,9 +98,9 @@ export function budgetOf(base: string, client: Sharer & { clock?: Partial<Clock>
 }
 
 /** Returns a timer for the time limit of a request that may be queued. It starts again while the queue moves. */
-export function patient(sleep: Sleep, budget: ConnectionBudget | undefined): Sleep {
+export function queueAwareSleep(sleep: Sleep, budget: ConnectionBudget | undefined): Sleep {
   return async (ms, signal) => {
-    for (let leftMs = PATIENCE_MS; leftMs > 0; leftMs -= ms) {
+    for (let leftMs = QUEUED_MS_MAX; leftMs > 0; leftMs -= ms) {
       const before = budget?.progress;
       await sleep(ms, signal);
       if (signal?.aborted || budget?.progress === before) return;

@@ -43,7 +43,7 @@ export interface Plan {
   /** The address, if the call is about one agent. */
   readonly only: Address | undefined;
   /** How long it may go on through failures. */
-  readonly patienceMs: number;
+  readonly retryForMs: number;
   /** True for the client's own work, which reports an outage and tries again by itself. */
   readonly isBackground: boolean;
 }
@@ -273,14 +273,14 @@ export class Call implements Carried {
 
   /** Plans the attempt after a failed one, or gives up. */
   #repeat({ address, sentAt, cluster }: Attempt, verdict: Verdict): void {
-    const { list, clock, patienceMs } = this.#plan;
+    const { list, clock, retryForMs } = this.#plan;
     const nowMs = clock.now();
     const tookMs = nowMs - sentAt;
     // The time for which a blocking query was held is no failure.
-    if (this.#waitEndsAt && tookMs > patienceMs) this.#failingSince = nowMs;
+    if (this.#waitEndsAt && tookMs > retryForMs) this.#failingSince = nowMs;
     // Agents wait for a leader before they report none. A timeout would hide that, and leave a write unknown.
     const neededMs = verdict.reply && !this.#waitEndsAt ? tookMs + HEDGE_MS / 2 : 0;
-    this.#lastStartAt = (this.#failingSince ??= nowMs) + patienceMs - neededMs;
+    this.#lastStartAt = (this.#failingSince ??= nowMs) + retryForMs - neededMs;
     // A write in doubt cannot follow the client to another cluster.
     const isDown = verdict.kind === "down" && !(verdict.isMisdirected && cluster !== list.cluster);
     const response = verdict.reply?.response;
@@ -319,14 +319,14 @@ export class Call implements Carried {
   }
 
   #pause(verdict: Verdict, leastMs = 0): void {
-    const { list, budget, clock, patienceMs, isBackground } = this.#plan;
+    const { list, budget, clock, retryForMs, isBackground } = this.#plan;
     const doubledMs = PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length);
     const fullMs = Math.max(leastMs, Math.min(doubledMs, HEDGE_MS));
     if (clock.now() + fullMs >= this.#lastStartAt) return this.#giveUp(verdict);
     this.#after(this.#jittered(fullMs), () => {
       if (this.#tried.length ? this.#spend() : this.#mayBegin()) return this.#send(this.#next());
       // In a long outage, a busy app's calls must not pile up. But an unknown outcome is worse than a wait.
-      if (this.isInDoubt || !(isBackground || budget.outageMs(clock.now()) > patienceMs))
+      if (this.isInDoubt || !(isBackground || budget.outageMs(clock.now()) > retryForMs))
         this.#pause(verdict, Math.min(2 * fullMs, HEDGE_MS));
       else this.#giveUp(verdict);
     });

@@ -98,7 +98,7 @@ export function failoverOf(options: Options): Failover | undefined {
         datacenter,
         form: formOf(request),
         only: list.all.find(({ url }) => url === onlyAt),
-        patienceMs: Math.min(silenceMs, SILENCE_MS),
+        retryForMs: Math.min(silenceMs, SILENCE_MS),
         isBackground: !!lane,
       });
     },

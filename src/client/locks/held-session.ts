@@ -1,6 +1,6 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do, or sooner with `addresses` or a
 // strict TTL.
-import { inLane, patient, timeoutIn } from "../budget/budget.ts";
+import { inLane, queueAwareSleep, timeoutIn } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { countingSuspends, onAbort, TimeoutError, within } from "../clock.ts";
 import { abortedBecause, isRefusal } from "../outage.ts";
@@ -42,7 +42,7 @@ async function create(
   const over = new AbortController();
   const end = (): void => over.abort();
   const { budget } = waitsOf(sessions);
-  const timer = patient(sleep, budget);
+  const timer = queueAwareSleep(sleep, budget);
   const creating = within(
     timer,
     2 * ANSWER_MS,

@@ -3,7 +3,7 @@
 import type { KvRequests } from "../kv/requests.ts";
 import type { SessionArea } from "../api/session.ts";
 import type { Uint64 } from "../../types/records.ts";
-import { inLane, patient, timeoutIn } from "../budget/budget.ts";
+import { inLane, queueAwareSleep, timeoutIn } from "../budget/budget.ts";
 import { asyncDispose, either, systemClock, within } from "../clock.ts";
 import { checkedSignal } from "./checked-signal.ts";
 import type { HeldSession, Timing } from "./held-session.ts";
@@ -204,7 +204,7 @@ async function waitFor<E>(
 ): Promise<Lock | null> {
   const { tryForMs, now, sleep } = options;
   const waits = waitsOf(client.session);
-  const timer = patient(sleep, waits.budget);
+  const timer = queueAwareSleep(sleep, waits.budget);
   const isLasting = lastingErrors(waits, now);
   const { request, sessionTtlMs } = sessionFor(options, waits.failsOver);
   const refusedMs = request.StrictTTL ? TAKEOVER_STEP_MS : LOCK_DELAY_RETRY_MS;
@@ -318,7 +318,7 @@ async function hold<E>(
   const waitMs = isLong ? LOCK_DELAY_MAX_MS / 3 : MONITOR_WAIT_MS;
 
   /** Runs a blocking read after `index`. An outage ends the lock only through its session's TTL. @throws ClientError */
-  const patientRead = async (stop: AbortSignal, index?: Uint64): Promise<Read<E>> => {
+  const readThroughOutages = async (stop: AbortSignal, index?: Uint64): Promise<Read<E>> => {
     const givesUpAt = isLong ? now() + LOCK_DELAY_MAX_MS / 2 : Infinity;
     for (let failures = 0; ; failures++) {
       try {
@@ -362,11 +362,11 @@ async function hold<E>(
       .finally(onOver));
   };
 
-  let read = await timed(patientRead);
+  let read = await timed(readThroughOutages);
   const fence = recipe.fence(read.value, id);
   if (!fence) return;
   const monitor = async (): Promise<string> => {
-    while (recipe.fence(read.value, id)) read = await patientRead(lost, read.index);
+    while (recipe.fence(read.value, id)) read = await readThroughOutages(lost, read.index);
     return "the lock was taken away";
   };
   void monitor()

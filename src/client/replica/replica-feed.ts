@@ -6,7 +6,7 @@
 // refresh, and gets the old value only if the refresh fails. `shared-read.ts` says how requests share a refresh.
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { Uint64 } from "../../types/records.ts";
-import { inLane, patient } from "../budget/budget.ts";
+import { inLane, queueAwareSleep } from "../budget/budget.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, type Sleep, within } from "../clock.ts";
 import type { ChangesOptions, Feed, FeedContext, ReadyOptions, Watcher } from "./feed.ts";
 import { isSameJson } from "../json.ts";
@@ -106,7 +106,7 @@ export function openFeed<W>(
     within(sleep, timeoutMs, signal, task);
   /** A first read may stand behind thousands of others. */
   const readTimer: Sleep = (ms, signal) =>
-    (givenMs !== undefined || answers.latest ? sleep : patient(sleep, budget))(ms, signal);
+    (givenMs !== undefined || answers.latest ? sleep : queueAwareSleep(sleep, budget))(ms, signal);
   /** The value is from before its client was closed. */
   const isInherited = (): boolean => !!initial && !ended;
 

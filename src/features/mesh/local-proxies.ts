@@ -14,7 +14,7 @@ import { runningStreams } from "./xds/running-streams.ts";
 /** The pause before the defaults are requested again after a failure. */
 const RETRY_MS = 5000;
 /** How long to wait for the servers if the agent follows the defaults for a sidecar anyway. */
-const PATIENCE_MS = 200;
+const WAIT_MS_MAX = 200;
 
 /** Returns the service with its defaults, or null if none apply to it. */
 export function withLocalDefaults(agent: Agent, record: LocalService): Promise<AmendedService> | null {
@@ -24,7 +24,7 @@ export function withLocalDefaults(agent: Agent, record: LocalService): Promise<A
   const followed = runningStreams.get(agent)?.defaultsOf(names);
   return new Promise<Answer<ProxyDefaults> | null>((resolve, reject) => {
     // `connect envoy` reads this, and a sidecar must start at once while the servers hang.
-    const timer = followed === undefined ? null : agent.timers.after(PATIENCE_MS, () => resolve(null));
+    const timer = followed === undefined ? null : agent.timers.after(WAIT_MS_MAX, () => resolve(null));
     void ask(READ_NOW)
       .then(resolve, reject)
       .then(() => agent.timers.cancel(timer));

@@ -2,7 +2,7 @@
 // it at every hop. So the limit follows the delay, as in TCP Vegas: it keeps the way busy, but its queues short.
 
 /** The limit at the start, and the lowest one while no client gives up. Ordinary use never reaches it. */
-const PATIENT_LIMIT = 256;
+const NORMAL_LIMIT = 256;
 const LIMIT_MIN = 8;
 /** A request is on time within twice the latency that it has without a queue, plus this. */
 const QUEUE_MS = 200;
@@ -24,7 +24,7 @@ export interface Started {
 
 /** A pure state machine. */
 export class ConcurrencyLimit {
-  #limit = PATIENT_LIMIT;
+  #limit = NORMAL_LIMIT;
   #started = 0;
   /** The highest sequence that has ended. An earlier request that goes on is slow by itself, and is in nobody's way. */
   #ended = 0;
@@ -72,7 +72,7 @@ export class ConcurrencyLimit {
   }
 
   #lowest(nowMs: number): number {
-    return this.isShedding(nowMs) ? LIMIT_MIN : PATIENT_LIMIT;
+    return this.isShedding(nowMs) ? LIMIT_MIN : NORMAL_LIMIT;
   }
 
   /** A limit that is in use doubles in a round trip. A late answer cuts it to what would have been on time. */

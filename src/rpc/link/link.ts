@@ -1,4 +1,4 @@
-// What an agent has measured of its link to one address, and how much patience follows from that.
+// What an agent has measured of its link to one address, and which timeouts follow from that.
 import type { Direction, LinkMeter } from "../../platform.ts";
 import { DistanceMeter } from "./distance-meter.ts";
 import { RateMeter } from "./rate-meter.ts";
@@ -39,7 +39,7 @@ export class Link implements LinkMeter {
   largeBytes = 0;
   /** None of them is larger than this. */
   largestBytes = 0;
-  /** No patience depends on these two. */
+  /** No timeout depends on these two. */
   readonly distance: DistanceMeter = new DistanceMeter();
   readonly rates: Readonly<Record<Direction, RateMeter>> = { sent: new RateMeter(), received: new RateMeter() };
   readonly #remeasured: (() => void) | undefined;
@@ -84,7 +84,7 @@ export class Link implements LinkMeter {
   }
 
   /**
-   * Eight round trips let TCP resend a packet three times. Two of them are the latest sample, so that patience grows
+   * Eight round trips let TCP resend a packet three times. Two of them are the latest sample, so that the timeout grows
    * at once with a queue, while one stall of the peer adds little.
    */
   silenceMs(workMs?: number, unseenBytes: number = this.largeBytes): number {

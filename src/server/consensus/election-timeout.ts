@@ -10,7 +10,7 @@ import type { RaftTimings } from "../../raft/types.ts";
 const ELECTION_TIMEOUT_MS = 100;
 const MULTIPLIER_MIN = 5;
 /** The random wait before a campaign takes the rest, so a stalled leader is replaced at about Consul's timeout. */
-const PATIENCE_SHARE = 0.9;
+const GRACE_SHARE = 0.9;
 /** How many heartbeats a leader sends within an election timeout, and how many while all are answered in time. */
 const HEARTBEATS_PER_TIMEOUT = 10;
 const RELAXED_HEARTBEATS_PER_TIMEOUT = 5;
@@ -28,7 +28,7 @@ export function raftTimings({ multiplier, silenceMs, heartbeatTimeoutMs }: RaftC
   const heartbeatMs = baseMs / HEARTBEATS_PER_TIMEOUT;
   return {
     electionTimeoutMs,
-    patienceMs: heartbeatTimeoutMs * PATIENCE_SHARE,
+    gracePeriodMs: heartbeatTimeoutMs * GRACE_SHARE,
     heartbeatMs,
     relaxedHeartbeatMs: Math.max(heartbeatMs, Math.min(RELAXED_MS_MAX, baseMs / RELAXED_HEARTBEATS_PER_TIMEOUT)),
     // The longest lease that the margin for clock drift allows: see raft/DESIGN.md.

@@ -34,7 +34,7 @@ export class GroupCommit {
   /** A check for new proposals is scheduled. */
   #isLooking = false;
   /** Limits the wait for a slow commit. */
-  #patience: Timer | null = null;
+  #gatherTimer: Timer | null = null;
 
   constructor(host: GroupCommitHost) {
     this.#host = host;
@@ -55,7 +55,7 @@ export class GroupCommit {
     this.#bytes += data.length;
     if (this.#bytes > GATHERED_BYTES_MAX) this.release();
     else if (!this.#isUnderWay) this.#look();
-    else this.#patience ??= this.#host.timers.after(GATHERED_MS_MAX, () => this.release());
+    else this.#gatherTimer ??= this.#host.timers.after(GATHERED_MS_MAX, () => this.release());
   }
 
   /** Called when the entries in flight are committed. */
@@ -69,8 +69,8 @@ export class GroupCommit {
   /** Submits the batch now. */
   release(): void {
     this.#isUnderWay = false;
-    this.#host.timers.cancel(this.#patience);
-    this.#patience = null;
+    this.#host.timers.cancel(this.#gatherTimer);
+    this.#gatherTimer = null;
     if (this.#gathered.length === 0) return;
     const entries = this.#gathered;
     this.#gathered = [];

@@ -6,7 +6,7 @@ import { WorkQueue } from "../../host/work-queue.ts";
 import { isOverQuota } from "../../types/error.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { wasMissed } from "../../util/missed-deadline.ts";
-import { RENEWAL_WATCH_MS } from "../../util/patient-deadline.ts";
+import { RENEWAL_WATCH_MS } from "../../util/stall-aware-deadline.ts";
 
 /** The first and the longest retry delay for a failed expiry. */
 const RETRY_MS = 10_000;
@@ -109,7 +109,12 @@ export class RenewedTimers {
       });
       return 1;
     };
-    const timer = this.#timers.patiently(delayMs, () => this.#ends.runOrAdd({ run: end }), true, RENEWAL_WATCH_MS);
+    const timer = this.#timers.afterExcludingStalls(
+      delayMs,
+      () => this.#ends.runOrAdd({ run: end }),
+      true,
+      RENEWAL_WATCH_MS,
+    );
     this.#running.set(id, timer);
     return timer;
   }

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { chainTable } from "../../runtimes/node/tls/chain-table.ts";
-import { PATIENCE_MS, temporaryDir } from "../../support/eventually.ts";
+import { WAIT_MS_MAX, temporaryDir } from "../../support/eventually.ts";
 import { runtimeCommand, RUNTIMES } from "../../system/conformance/agent-process.ts";
 
 const PROGRAM = `import { createClient, text } from "${new URL("../../../src/client/index.ts", import.meta.url).href}";
@@ -48,7 +48,7 @@ test("over HTTPS, a watch trusts the same servers as fetch, and lets the process
       await promisify(execFile)(command!, [...args, "program.mjs", address], {
         cwd: dir.path,
         env,
-        timeout: PATIENCE_MS,
+        timeout: WAIT_MS_MAX,
       });
       assert.deepEqual([...seen], name === "an intermediate" ? ["fetch", "watch"] : [], `${runtime}: ${name}`);
     }

@@ -3,7 +3,7 @@
 // Runner: 0.25 cores
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PATIENCE_MS } from "../../support/eventually.ts";
+import { WAIT_MS_MAX } from "../../support/eventually.ts";
 import { eventually } from "../../support/process.ts";
 import { findChromium, page, reporting, visit } from "../../system/client-runtimes/chromium.ts";
 import { bundle, startHarness } from "../../system/client-runtimes/harness.ts";
@@ -40,7 +40,7 @@ test(
       import { createClient } from "../../../src/client/client.ts";
       ${reporting}
       const until = async (what: string, holds: () => Promise<boolean>) => {
-        for (const end = Date.now() + ${PATIENCE_MS}; !(await holds().catch(() => false)); ) {
+        for (const end = Date.now() + ${WAIT_MS_MAX}; !(await holds().catch(() => false)); ) {
           if (Date.now() > end) throw new Error("not in time: " + what);
           await new Promise((resolve) => setTimeout(resolve, 100));
         }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { raftTimings } from "../../../src/server/consensus/election-timeout.ts";
 import { built } from "../../config/build.ts";
 
-const CASES: readonly [performance: object, timeoutMs: number, patienceMs: number, leaseMs: number][] = [
+const CASES: readonly [performance: object, timeoutMs: number, gracePeriodMs: number, leaseMs: number][] = [
   [{}, 500, 4500, 450],
   [{ raft_multiplier: 1 }, 500, 900, 450],
   [{ raft_multiplier: 10 }, 1000, 9000, 900],
@@ -14,6 +14,6 @@ const CASES: readonly [performance: object, timeoutMs: number, patienceMs: numbe
 for (const [performance, ...expected] of CASES)
   test(`the election timeout, the patience and the lease for ${JSON.stringify(performance)}`, () => {
     const { raft } = built({ json: { data_dir: "d", server: true, performance } });
-    const { electionTimeoutMs, patienceMs, leaseMs } = raftTimings(raft);
-    assert.deepEqual([electionTimeoutMs, patienceMs, leaseMs], expected);
+    const { electionTimeoutMs, gracePeriodMs, leaseMs } = raftTimings(raft);
+    assert.deepEqual([electionTimeoutMs, gracePeriodMs, leaseMs], expected);
   });

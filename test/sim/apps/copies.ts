@@ -1,4 +1,5 @@
-// Copies of one application. Each registers itself, contends for the lead and increments a counter, with the real client.
+// Copies of one application. Each registers itself, contends for the lead and increments a counter, with the real
+// client.
 import { ClientError, type Leadership, text, TimeoutError } from "../../../src/client/index.ts";
 import type { Random } from "../../../src/util/random.ts";
 import { between, chance, pick } from "../streams.ts";
@@ -12,7 +13,7 @@ const AGENTS = 2;
 const WRITE_MS = 2000;
 const UPDATE_MS = 6000;
 const BURST_MAX = 4;
-const PATIENCE_MS = 30_000;
+const WAIT_MS_MAX = 30_000;
 const LOOK_MS = 1000;
 const quiet = { onError: (): void => {} };
 
@@ -146,7 +147,7 @@ export class Copies implements Workload {
     const id = this.#rules.newChange(name);
     const patience = new AbortController();
     const done = new AbortController();
-    void clock.sleep(PATIENCE_MS, done.signal).then(() => done.signal.aborted || patience.abort());
+    void clock.sleep(WAIT_MS_MAX, done.signal).then(() => done.signal.aborted || patience.abort());
     try {
       const counter = client.kv.entry(COUNTER, text);
       const next = (value: string | null): string => `${Number.parseInt(value ?? "0") + 1} ${id}`;

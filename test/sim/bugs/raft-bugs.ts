@@ -166,7 +166,7 @@ export const RAFT_BUGS: readonly Bug[] = [
     edits: [edit("lease.ts", "+ core.timings.leaseMs;", "+ 4 * core.timings.electionTimeoutMs;")],
   },
   {
-    name: "lease-while-patient",
+    name: "lease-in-grace-period",
     what: "a leader that waits for slow followers goes on reading from its lease",
     edits: [
       edit(
@@ -208,7 +208,7 @@ export const RAFT_BUGS: readonly Bug[] = [
     what: "a server that hears its leader gives its vote to another one",
     edits: [
       edit("election.ts", "if (!message.transfer && isLeaderAlive(core)) {", "if (core.leadership !== null) {"),
-      edit("election.ts", "if (preVote && isPatient(core)) {", "if (core.leadership !== null) {"),
+      edit("election.ts", "if (preVote && isInGracePeriod(core)) {", "if (core.leadership !== null) {"),
       edit("election.ts", "  if (core.now < core.promiseUntilMs || core.persistence", "  if (core.persistence"),
     ],
   },

@@ -37,7 +37,9 @@ export class Leaders implements Checker {
     }
   }
 
-  /** Leader Completeness: by Log Matching it is enough to look at the newest entry that was committed before its term. */
+  /**
+   * Leader Completeness: by Log Matching it is enough to look at the newest entry that was committed before its term.
+   */
   #complete(sim: Sim, node: SimNode, base: number, termAt: (index: number) => number | null, term: number): void {
     // This applies only to the newest term, because an older leader may not know yet that it was deposed.
     if (term < this.#latest) return;
@@ -86,7 +88,7 @@ export class LogMatching implements Checker {
 
 /** A generous limit: a leader steps down after one election timeout without a majority (check-quorum, thesis §6.2). */
 const DEAF_MS = 8000;
-/** A leader that waits for slow followers may take its patience, by a slow clock and late timers. */
+/** A leader that waits for slow followers may take its grace period, by a slow clock and late timers. */
 const DRIFT = 1.1;
 
 /** A leader that loses contact with the majority must step down, so that clients do not wait for it. */
@@ -113,7 +115,7 @@ export class Quorums implements Checker {
       const heard = this.#heard.get(node.name);
       if (contactMs === Infinity || heard === undefined || heard.term !== term || heard.contactMs !== contactMs)
         this.#heard.set(node.name, { contactMs, term, sinceMs: sim.now });
-      else if (sim.now - heard.sinceMs > Math.max(DEAF_MS, (node.patienceMs ?? 0) * DRIFT))
+      else if (sim.now - heard.sinceMs > Math.max(DEAF_MS, (node.gracePeriodMs ?? 0) * DRIFT))
         sim.fail(
           this.name,
           `${node.name} leads in term ${term} and has heard no majority for ${sim.now - heard.sinceMs} ms`,

@@ -1,4 +1,5 @@
-// An owner creates and deletes tokens and restores snapshots, while a stranger and the deleted tokens keep trying to write.
+// An owner creates and deletes tokens and restores snapshots, while a stranger and the deleted tokens keep trying to
+// write.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
 import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
 import { managementToken } from "../../../src/acl/new-token.ts";
@@ -22,7 +23,7 @@ const KEPT = "a restore locks nobody out";
 
 const OWNERS = 3;
 const PAUSE_MS = 1500;
-const PATIENCE_MS = 10_000;
+const WAIT_MS_MAX = 10_000;
 const SNAPSHOTS_MAX = 8;
 const FOREIGN_TOKEN = "ffffffff-2222-3333-4444-555555555555";
 const MANAGES = { Policies: [{ Name: "global-management" }] };
@@ -115,7 +116,7 @@ export class RevokedAccess extends Clients {
       .catch((error: unknown) => {
         if (!(error instanceof OperationalError)) world.found("no error is thrown", `a restore: ${String(error)}`);
       });
-    await Promise.race([restoring, world.sleep(PATIENCE_MS)]);
+    await Promise.race([restoring, world.sleep(WAIT_MS_MAX)]);
   }
 
   /** A write, because reads may use rights that an agent has cached. Null asks for a bootstrap. */
@@ -125,7 +126,7 @@ export class RevokedAccess extends Clients {
   ): Promise<number> {
     const target = secret === null ? `/v1/acl/bootstrap?token=${ANONYMOUS_SECRET_ID}` : `/v1/kv/door?token=${secret}`;
     const asking = node.request("PUT", target).catch(() => null);
-    const status = (await Promise.race([asking, this.#world.sleep(PATIENCE_MS)]))?.status ?? 0;
+    const status = (await Promise.race([asking, this.#world.sleep(WAIT_MS_MAX)]))?.status ?? 0;
     if (status === 200) this.#world.found(CLOSED, `${node.name} let ${secret ?? "a stranger"} in`);
     if (status === 403) this.answered += 1;
     return status;

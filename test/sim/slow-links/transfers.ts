@@ -18,7 +18,7 @@ const SLOWNESS = 4;
 /** Links count as quiet after this long without a large message. */
 const QUIET_MS = 5000;
 /** Among faults, a request may never be answered. */
-const PATIENCE_MS = 20_000;
+const WAIT_MS_MAX = 20_000;
 /** A value's key and other fields, and the size of an entry that has hardly a value. */
 const ROW_BYTES = 100;
 const SMALL_ENTRY_BYTES = 200;
@@ -104,10 +104,10 @@ export class Transfers implements Workload, Checker {
       const agent = pick(random, this.#agents);
       await Promise.race([
         Promise.all(requests.map((each) => this.#ask(agent, world, each))),
-        first.sleep(PATIENCE_MS),
+        first.sleep(WAIT_MS_MAX),
       ]);
       if (transfer.kind !== "list") this.#writtenBytes += bytesOf(transfer);
-      await first.sleep(random.float() * PATIENCE_MS);
+      await first.sleep(random.float() * WAIT_MS_MAX);
     }
     await this.#untilCaughtUp(this.#writtenBytes);
   }

@@ -5,7 +5,7 @@ import { type Call, checkAll, type Model, Search } from "../linearizability.ts";
 import type { Sim, SimNode, SimReply, Workload } from "../types.ts";
 
 /** Longer than an agent holds a request while there is no leader. */
-const PATIENCE_MS = 12_000;
+const WAIT_MS_MAX = 12_000;
 /** Errors that guarantee that the request was not applied, locally or in another datacenter. */
 const NOTHING_DONE =
   /^No cluster leader(?: in datacenter '[^']*')?$|^No path to datacenter$|\. Nothing was done there\. /;
@@ -113,11 +113,11 @@ export abstract class Clients implements Workload {
     method: string,
     target: string,
     body?: string,
-    patienceMs: number = PATIENCE_MS,
+    gracePeriodMs: number = WAIT_MS_MAX,
   ): Promise<Outcome> {
     const { sim } = this;
     const outcome = await new Promise<Outcome>((resolve) => {
-      const cancel = sim.after(patienceMs, () => resolve("unknown"));
+      const cancel = sim.after(gracePeriodMs, () => resolve("unknown"));
       void answer(sim, node, method, target, body, (text) => (this.refusal = text)).then((answered) => {
         cancel();
         resolve(answered);

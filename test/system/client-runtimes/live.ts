@@ -10,11 +10,11 @@ const address = (base: string): { address: string; hostname: string; port: numbe
 const unique = (): string => Math.random().toString(36).slice(2);
 
 // This file also runs in workerd and Chromium, which cannot load the shared helper.
-const PATIENCE_MS = 180_000;
+const WAIT_MS_MAX = 180_000;
 
 async function eventually(what: string, holds: () => boolean): Promise<void> {
-  for (const end = Date.now() + PATIENCE_MS; !holds();) {
-    if (Date.now() > end) throw new Error(`not within ${PATIENCE_MS} ms: ${what}`);
+  for (const end = Date.now() + WAIT_MS_MAX; !holds();) {
+    if (Date.now() > end) throw new Error(`not within ${WAIT_MS_MAX} ms: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { compileCache, toolFile } from "../../support/built.ts";
 import "../../support/environment.ts";
-import { PATIENCE_MS, removeDir, within } from "../../support/eventually.ts";
+import { WAIT_MS_MAX, removeDir, within } from "../../support/eventually.ts";
 import { killTree } from "../../support/kill-tree.ts";
 import { freePorts } from "../../support/ports.ts";
 import { runtimeProgram } from "../../support/runtime-program.ts";
@@ -144,7 +144,7 @@ export async function startAgentProcess(
   // With ACLs on, the catalog may be hidden, so having a leader must do.
   const asker = token ?? (config["acl"] === undefined ? undefined : "");
   try {
-    await within((options.installMs ?? 0) + PATIENCE_MS, "the agent is ready", async () => {
+    await within((options.installMs ?? 0) + WAIT_MS_MAX, "the agent is ready", async () => {
       if (await isReady(agent.base, node, role === "client" || asker !== undefined, asker)) return true;
       if (child.exitCode !== null || child.pid === undefined) throw new Error(`the agent ended with ${child.exitCode}`);
       return false;

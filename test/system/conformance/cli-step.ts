@@ -3,13 +3,13 @@
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { PATIENCE_MS } from "../../support/eventually.ts";
+import { WAIT_MS_MAX } from "../../support/eventually.ts";
 import { type AgentProcess, childEnvironment } from "./agent-process.ts";
 import { fill } from "./http-step.ts";
 import type { Normaliser } from "./normalise.ts";
 import { type Step, wordsOf } from "./scenario.ts";
 
-const COMMAND_MS = PATIENCE_MS;
+const COMMAND_MS = WAIT_MS_MAX;
 
 /** @param command the command that runs the tool. */
 export async function cliStep(

@@ -2,13 +2,13 @@
 // become sorted canonical strings, so their order does not matter.
 import { createSocket } from "node:dgram";
 import { decode, encode, type Record as DnsRecord, RECURSION_DESIRED } from "dns-packet";
-import { PATIENCE_MS } from "../../support/eventually.ts";
+import { WAIT_MS_MAX } from "../../support/eventually.ts";
 import type { AgentProcess } from "./agent-process.ts";
 import { canonical } from "./compare.ts";
 import type { Normaliser } from "./normalise.ts";
 import type { Step } from "./scenario.ts";
 
-const ANSWER_MS = PATIENCE_MS;
+const ANSWER_MS = WAIT_MS_MAX;
 /** The record fields that recordings contain. */
 const RECORD_FIELDS = ["name", "type", "ttl", "data"];
 

@@ -1,5 +1,5 @@
 // Sends a scenario's HTTP request and returns the reply in the recordings' format.
-import { eventually, PATIENCE_MS } from "../../support/eventually.ts";
+import { eventually, WAIT_MS_MAX } from "../../support/eventually.ts";
 import type { AgentProcess } from "./agent-process.ts";
 import { at, canonical, MESSAGE, remove, sorted } from "./compare.ts";
 import { type Normaliser, shapeOf } from "./normalise.ts";
@@ -32,7 +32,7 @@ const COMPARED_HEADERS = [
   "x-consul-translate-addresses",
 ];
 const COUNTERS = new Set(["x-consul-index", "x-consul-lastcontact"]);
-const ANSWER_MS = PATIENCE_MS;
+const ANSWER_MS = WAIT_MS_MAX;
 
 /** Replaces each `{{name}}` that has a saved value. */
 export function fill(text: string, vars: ReadonlyMap<string, unknown>): string {

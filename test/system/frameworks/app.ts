@@ -5,7 +5,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { isolate } from "../../../scripts/fuzz-api/isolation.ts";
 import { type Client, createClient } from "../../../src/client/index.ts";
-import { eventually, eventuallyWorks, pace, PATIENCE_MS, within } from "../../support/eventually.ts";
+import { eventually, eventuallyWorks, pace, WAIT_MS_MAX, within } from "../../support/eventually.ts";
 import { type Files, sectionOf, writeFiles } from "./manual.ts";
 
 /** An app that shows the banner at "/" and, prerendered, at "/built". It answers "/flags" with `FLAGS`. */
@@ -82,7 +82,7 @@ let banners = 0;
 export const changeBanner = (): Promise<string> => put("flags/banner", `banner-${(banners += 1)}-end`);
 
 export async function page(path: string): Promise<string> {
-  return (await fetch(`http://127.0.0.1:3000${path}`, { signal: AbortSignal.timeout(PATIENCE_MS) })).text();
+  return (await fetch(`http://127.0.0.1:3000${path}`, { signal: AbortSignal.timeout(WAIT_MS_MAX) })).text();
 }
 
 export async function shows(path: string, wanted: string): Promise<void> {

@@ -3,9 +3,9 @@ import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import "../../support/environment.ts";
-import { PATIENCE_MS } from "../../support/eventually.ts";
+import { WAIT_MS_MAX } from "../../support/eventually.ts";
 
-const RUN_MS = PATIENCE_MS;
+const RUN_MS = WAIT_MS_MAX;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Returns a value for a test's `skip` option: false if the program is installed, or else the reason. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { Resolver } from "node:dns/promises";
-import { eventually, pace, PATIENCE_MS } from "../../support/eventually.ts";
+import { eventually, pace, WAIT_MS_MAX } from "../../support/eventually.ts";
 import type { ServerProcess } from "../clusters/group.ts";
 import { CROSSES_ONCE } from "./overhead.ts";
 
@@ -29,7 +29,7 @@ export async function ask(
   const reply = await fetch(`${agent.base}/v1/${path}`, {
     method,
     headers: { "X-Consul-Token": TOKEN },
-    signal: AbortSignal.timeout(PATIENCE_MS),
+    signal: AbortSignal.timeout(WAIT_MS_MAX),
     ...(body === undefined ? {} : { body }),
   });
   if (reply.status !== 200)

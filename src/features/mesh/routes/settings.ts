@@ -10,7 +10,7 @@ import { meshSettings, type MeshSettings } from "../actions/settings.ts";
 /** Asks a server for its settings. */
 export const meshSettingsOf = async (c: Context): Promise<MeshSettings> => c.act(meshSettings, null);
 
-const PATIENCE_MS = 250;
+const WAIT_MS_MAX = 250;
 /** What each agent last heard from its own datacenter. */
 const known = new WeakMap<object, MeshSettings>();
 
@@ -22,7 +22,7 @@ export function meshSettingsOrLast(c: Context): Promise<MeshSettings> {
   const asked = meshSettingsOf(c).then((settings) => (known.set(agent, settings), settings));
   if (last === undefined) return asked;
   return new Promise((resolve, reject) => {
-    const timer = agent.timers.after(PATIENCE_MS, () => resolve(last));
+    const timer = agent.timers.after(WAIT_MS_MAX, () => resolve(last));
     void asked
       .then(resolve, (error: unknown) => (isSilence(error) ? resolve(last) : reject(error)))
       .finally(() => agent.timers.cancel(timer));

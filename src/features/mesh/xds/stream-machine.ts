@@ -8,11 +8,11 @@ import { Subscription } from "./subscription.ts";
 const NAMES_MAX = 10_000;
 const NAME_CHARS_MAX = 1024;
 /** How long to wait for an answer, or for a cluster to get warm. Envoy gives up on a warming cluster after 15 s. */
-export const CLIENT_PATIENCE_MS = 16_000;
+export const CLIENT_TIMEOUT_MS = 16_000;
 /** How long a name without a resource holds up the others. After 15 s, gRPC decides that they do not exist either. */
-export const NAME_PATIENCE_MS = 3000;
+export const NAME_TIMEOUT_MS = 3000;
 /** How long a sidecar that has reconnected keeps its listeners while its proxy is not registered. */
-export const MISSING_PATIENCE_MS = 30_000;
+export const MISSING_TIMEOUT_MS = 30_000;
 
 /** A request of the client. */
 export interface StreamRequest {
@@ -123,7 +123,7 @@ export class StreamMachine {
     if (items === null) return;
     // One response at a time, so that a slow client gets only the latest.
     const isBusy = own.unanswered !== null && !(kind === "cluster" && this.#dropsColdCluster(items));
-    if (isBusy && this.#isBefore(own.sentAtMs + CLIENT_PATIENCE_MS)) return;
+    if (isBusy && this.#isBefore(own.sentAtMs + CLIENT_TIMEOUT_MS)) return;
     const changed = own.isWildcard ? items.filter((item) => own.lacks(item)) : [];
     own.send(this.#nowMs, String(++this.#nonces), items, this.#noteOf(kind));
     effects.push({ type: "send", kind, version: own.version, nonce: own.nonce, items });
@@ -198,7 +198,7 @@ export class StreamMachine {
     if (whole === "missing" && own.nonce === "") {
       // A new Envoy would report that it is ready. One that has listeners must not keep their intentions for ever.
       if (!own.hasReconnected || kind === "cluster") return null;
-      if (this.#isBefore((this.#missingAtMs ??= this.#nowMs) + MISSING_PATIENCE_MS)) return null;
+      if (this.#isBefore((this.#missingAtMs ??= this.#nowMs) + MISSING_TIMEOUT_MS)) return null;
     }
     const offered = [...items[kind].values()];
     if (kind === "cluster") {
@@ -246,7 +246,7 @@ export class StreamMachine {
     }
     // Only the wait for the client has an end. What it runs now is better than a way to a cluster without endpoints.
     if (cold.size === 0) own.heldAtMs = null;
-    else if (!this.#isBefore((own.heldAtMs ??= this.#nowMs) + CLIENT_PATIENCE_MS)) cold.clear();
+    else if (!this.#isBefore((own.heldAtMs ??= this.#nowMs) + CLIENT_TIMEOUT_MS)) cold.clear();
     return items.flatMap((item) => (unread.has(item) || cold.has(item) ? (own.sent.get(item.name) ?? []) : item));
   }
 
@@ -301,6 +301,6 @@ export class StreamMachine {
     }
     if (unknown === 0) own.heldAtMs = null;
     if (unknown === own.names.size) return null;
-    return unknown > 0 && this.#isBefore((own.heldAtMs ??= this.#nowMs) + NAME_PATIENCE_MS) ? null : found;
+    return unknown > 0 && this.#isBefore((own.heldAtMs ??= this.#nowMs) + NAME_TIMEOUT_MS) ? null : found;
   }
 }

@@ -12,7 +12,7 @@ import { askToJoin, type Join, type Welcome } from "../join-and-renew-calls.ts";
 import type { InvitationText } from "../invitation-text.ts";
 
 /** How long to go on while the servers have no leader, or a reply is lost. */
-const PATIENCE_MS = 60_000;
+const WAIT_MS_MAX = 60_000;
 const PAUSE_MS = 500;
 /** Another attempt would get the same answer. */
 const FINAL: ReadonlySet<ErrorCode> = new Set(["permission-denied", "conflict", "invalid-request"]);
@@ -77,7 +77,7 @@ export async function welcomeFor(
   join: Pick<Join, "node" | "csr">,
   clock: JoinClock,
 ): Promise<Welcome> {
-  for (const untilMs = clock.now() + PATIENCE_MS; ; await clock.sleep(PAUSE_MS)) {
+  for (const untilMs = clock.now() + WAIT_MS_MAX; ; await clock.sleep(PAUSE_MS)) {
     const reasons: string[] = [];
     for (const address of servers) {
       try {

@@ -8,7 +8,7 @@ import type { CheckDefinition } from "../../../client/types.ts";
 import { hex } from "../../../util/bytes.ts";
 
 /** How long one request, or one expected change, may take. */
-const PATIENCE_MS = 20_000;
+const WAIT_MS_MAX = 20_000;
 /** If the command is killed, its sessions and its service end by themselves after about twice this time. */
 export const ABANDONED_TTL = "10m";
 
@@ -58,14 +58,14 @@ export class Trial {
   }
 
   /** Waits for a read or a change. @throws Error that names `what` if it takes too long */
-  expect<T>(what: string, read: (options: RequestOptions) => Promise<T>, ms: number = PATIENCE_MS): Promise<T> {
+  expect<T>(what: string, read: (options: RequestOptions) => Promise<T>, ms: number = WAIT_MS_MAX): Promise<T> {
     return this.#inTime(what, read, ms, this.signal);
   }
 
   /** Writes. An interruption waits for that, or the write could arrive after the cleaning. */
   write<T>(what: string, write: (options: RequestOptions) => Promise<T>): Promise<T> {
     this.signal.throwIfAborted();
-    return this.#inTime(what, write, PATIENCE_MS, null);
+    return this.#inTime(what, write, WAIT_MS_MAX, null);
   }
 
   /** Writes a key below the prefix. Returns false if a lock was refused. */
@@ -108,7 +108,7 @@ export class Trial {
   async cleanUp(): Promise<LeftOver[]> {
     const left: LeftOver[] = [];
     for (const { what, remedy, remove } of [...this.#owned.values()].reverse())
-      await this.#inTime("the removal", remove, PATIENCE_MS, null).catch((error: unknown) =>
+      await this.#inTime("the removal", remove, WAIT_MS_MAX, null).catch((error: unknown) =>
         left.push({ What: what, Why: errorText(error), Remedy: remedy }),
       );
     return left;

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { KINDS, type Offer, usesOf } from "../../../../src/features/mesh/xds/offer.ts";
 import type { ResourceKind } from "../../../../src/features/mesh/xds/resources/source.ts";
 import {
-  CLIENT_PATIENCE_MS,
-  MISSING_PATIENCE_MS,
-  NAME_PATIENCE_MS,
+  CLIENT_TIMEOUT_MS,
+  MISSING_TIMEOUT_MS,
+  NAME_TIMEOUT_MS,
   type StreamInput,
   StreamMachine,
   type StreamRequest,
@@ -96,7 +96,7 @@ test("a client that has not answered, or whose connection is full, gets only the
   assert.deepEqual([...s.offer(["endpoints a 2"]), ...s.offer(["endpoints a 3"])], []);
   assert.deepEqual(s.accept("endpoints"), ["endpoints: a 3"]);
   s.offer(["endpoints a 4"]);
-  assert.deepEqual(s.wait(CLIENT_PATIENCE_MS), ["endpoints: a 4"]);
+  assert.deepEqual(s.wait(CLIENT_TIMEOUT_MS), ["endpoints: a 4"]);
   s.step({ type: "pause" });
   assert.deepEqual([...s.accept("endpoints"), ...s.offer(["endpoints a 5"]), ...s.offer(["endpoints a 6"])], []);
   assert.deepEqual(s.step({ type: "resume" }), ["endpoints: a 6"]);
@@ -151,7 +151,7 @@ test("a cluster that the client never warms holds up only its own route, and not
     "listener: l 1, in 1",
     "extension: rbac 1",
   ]);
-  assert.deepEqual(s.wait(CLIENT_PATIENCE_MS), ["route: r b"]);
+  assert.deepEqual(s.wait(CLIENT_TIMEOUT_MS), ["route: r b"]);
 });
 
 const UNREAD: Record<string, [string[], Partial<Offer>?]> = {
@@ -237,12 +237,12 @@ test("a name that is absent, broken or slow does not hold up the others for ever
   assert.equal(s.machine.deadline, null);
   s.ask("listener", ["a", "b"]);
   assert.deepEqual(s.offer(["listener a 1"], lacking("broken")), []);
-  assert.deepEqual(s.wait(NAME_PATIENCE_MS), ["listener: a 1"]);
+  assert.deepEqual(s.wait(NAME_TIMEOUT_MS), ["listener: a 1"]);
   s.accept("listener");
   assert.deepEqual(s.offer(["listener a 2"], lacking("absent")), ["listener: a 2"]);
   s.ask("listener", ["a", "slow"]);
   s.offer(["listener a 3"]);
-  assert.deepEqual(s.wait(NAME_PATIENCE_MS), ["listener: a 3"]);
+  assert.deepEqual(s.wait(NAME_TIMEOUT_MS), ["listener: a 3"]);
 });
 
 test("without a proxy, a new sidecar waits, and one that has listeners loses them", () => {
@@ -254,7 +254,7 @@ test("without a proxy, a new sidecar waits, and one that has listeners loses the
   assert.equal(fresh.machine.deadline, null);
   back.ask("listener", [], { version: "v" });
   assert.deepEqual(back.offer([], { whole: "missing" }), []);
-  assert.deepEqual(back.wait(MISSING_PATIENCE_MS), ["listener: "]);
+  assert.deepEqual(back.wait(MISSING_TIMEOUT_MS), ["listener: "]);
   assert.deepEqual(running.offer([], { whole: "missing" }), ["listener: "]);
   running.accept("listener");
   assert.deepEqual(running.ask("route", []), ["cluster: "]);

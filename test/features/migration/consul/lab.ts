@@ -6,7 +6,7 @@ import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { parseJson } from "../../../../src/util/json.ts";
-import { eventually, PATIENCE_MS, temporaryDir } from "../../../support/eventually.ts";
+import { eventually, WAIT_MS_MAX, temporaryDir } from "../../../support/eventually.ts";
 import { freePorts } from "../../../support/ports.ts";
 import { childEnvironment, toolCommand } from "../../../system/conformance/agent-process.ts";
 import { type Ask, ROOT_TOKEN } from "./sample.ts";
@@ -88,7 +88,7 @@ export class LabAgent {
     const response = await fetch(this.base + path, {
       method,
       headers: { "X-Consul-Token": token },
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(WAIT_MS_MAX),
       body: body === undefined ? null : typeof body === "string" ? body : JSON.stringify(body),
     });
     const text = await response.text();

@@ -14,10 +14,10 @@ import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.t
 import { Timers } from "../../../../src/host/timers.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
 import { testConfig } from "../../../support/agent.ts";
-import { eventually, PATIENCE_MS } from "../../../support/eventually.ts";
+import { eventually, WAIT_MS_MAX } from "../../../support/eventually.ts";
 import { unreadMeter } from "../../../support/meter.ts";
 
-const TIMEOUT_MS = PATIENCE_MS;
+const TIMEOUT_MS = WAIT_MS_MAX;
 const PATH = "/gossip/1/lan";
 
 const failsWith =

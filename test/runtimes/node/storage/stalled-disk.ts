@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { TestContext } from "node:test";
-import { eventually, PATIENCE_MS } from "../../../support/eventually.ts";
+import { eventually, WAIT_MS_MAX } from "../../../support/eventually.ts";
 import { type RuntimeName, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
 
 const VALUE = "x".repeat(100_000);
@@ -51,7 +51,7 @@ export async function stalledClient(t: TestContext, runtime: RuntimeName, config
   const options = { role: "client", node: "c1", args, config: { ...config, check } } as const;
   const client = await startAgentProcess(toolCommand(runtime), options);
   const send = (path: string, body?: string): Promise<Response> =>
-    fetch(client.base + path, { signal: AbortSignal.timeout(PATIENCE_MS), ...(body && { method: "PUT", body }) });
+    fetch(client.base + path, { signal: AbortSignal.timeout(WAIT_MS_MAX), ...(body && { method: "PUT", body }) });
   const stalling = stall(t, client.pid as number, "utimensat,pwrite64,fsync,fdatasync");
   // After strace's hook, because a process that it holds cannot end.
   t.after(() => client.stop());

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, createClient, json } from "../../../../src/client/index.ts";
-import { eventually, pace, PATIENCE_MS, within } from "../../../support/eventually.ts";
+import { eventually, pace, WAIT_MS_MAX, within } from "../../../support/eventually.ts";
 import { type Copies, type Copy, type Part, PARTS, SERVICES, type Term } from "./copies.ts";
 import type { Datacenter } from "./datacenters.ts";
 import { type Cut, Link } from "./link.ts";
@@ -291,9 +291,9 @@ export class Day {
 }
 
 async function bounded(what: string, promise: Promise<unknown>, withinMs: number): Promise<void> {
-  const late = sleep(PATIENCE_MS, true, { ref: false });
+  const late = sleep(WAIT_MS_MAX, true, { ref: false });
   assert.ok(
     !(await Promise.race([inTime(withinMs, what, promise).then(() => false), late])),
-    `not within ${PATIENCE_MS} ms: ${what}`,
+    `not within ${WAIT_MS_MAX} ms: ${what}`,
   );
 }

@@ -1,8 +1,8 @@
-// Tells a slow server from a dead one (DESIGN.md, "Patience"). A stalled process still accepts connections, a killed
-// one refuses them, and a lost machine answers nothing. So a server probes a silent peer before it gives up.
+// Tells a slow server from a dead one (DESIGN.md, "Grace period"). A stalled process still accepts connections, a
+// killed one refuses them, and a lost machine answers nothing. So a server probes a silent peer before it gives up.
 // A probe here is a TCP connection. It has nothing to do with the probe state of replication (progress.ts).
 //
-// Patience only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
+// The grace period only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
 import { isWitness } from "./configuration.ts";
 import type { RaftCore, Silence } from "./core.ts";
 import { slackMs } from "./distance.ts";
@@ -24,14 +24,14 @@ function silenceOf(core: RaftCore, peer: string, sinceMs: number): Silence | nul
 
 /** When `probeIfDue` is next due for a peer that was last heard at `sinceMs`. Infinity if never. */
 export function probeAtMs(core: RaftCore, peer: string, sinceMs: number): number {
-  const { patienceMs = 0, electionTimeoutMs } = core.timings;
+  const { gracePeriodMs = 0, electionTimeoutMs } = core.timings;
   // A witness has no port of its own: the platform in front of it accepts every connection.
-  if (patienceMs <= electionTimeoutMs || core.isWitness || isWitness(core.configuration, peer)) return Infinity;
+  if (gracePeriodMs <= electionTimeoutMs || core.isWitness || isWitness(core.configuration, peer)) return Infinity;
   return silenceOf(core, peer, sinceMs)?.probeAtMs ?? sinceMs + probeIntervalMs(core);
 }
 
 /** Until when to wait for a peer that was last heard at `sinceMs`. */
-export function patientUntilMs(core: RaftCore, peer: string, sinceMs: number): number {
+export function graceEndsMs(core: RaftCore, peer: string, sinceMs: number): number {
   const silence = silenceOf(core, peer, sinceMs);
   return silence === null ? -Infinity : Math.min(silence.reasonUntilMs, silence.limitMs);
 }
@@ -44,13 +44,13 @@ export function probeIfDue(core: RaftCore, peer: string, sinceMs: number, lateMs
   const dueMs = probeAtMs(core, peer, sinceMs);
   const intervalMs = probeIntervalMs(core);
   if (dueMs === Infinity || core.now < sinceMs + intervalMs) return;
-  const { patienceMs = 0, electionTimeoutMs, heartbeatMs } = core.timings;
+  const { gracePeriodMs = 0, electionTimeoutMs, heartbeatMs } = core.timings;
   const answerMs = ANSWER_TIMEOUTS * electionTimeoutMs;
   let silence = silenceOf(core, peer, sinceMs);
   if (silence === null) {
     // A leader waits for the first answer, which delays no election. A follower that did so would delay every one.
     const reasonUntilMs = core.leadership === null ? -Infinity : core.now + answerMs;
-    silence = { sinceMs, probeAtMs: dueMs, reasonUntilMs, limitMs: sinceMs + patienceMs };
+    silence = { sinceMs, probeAtMs: dueMs, reasonUntilMs, limitMs: sinceMs + gracePeriodMs };
     core.silences.set(peer, silence);
   }
   // A server that was itself stalled has heard nothing for its own reasons.

@@ -1,9 +1,9 @@
-// `Timers.patiently` for the probes that run on the runtime's own timers.
-import { PatientDeadline } from "../../../src/util/patient-deadline.ts";
+// `Timers.afterExcludingStalls` for the probes that run on the runtime's own timers.
+import { StallAwareDeadline } from "../../../src/util/stall-aware-deadline.ts";
 
 /** Calls `fire` after `limitMs`, not counting the delays of this process. Returns a function that cancels it. */
-export function patientTimeout(limitMs: number, fire: () => void): () => void {
-  const deadline = new PatientDeadline(performance.now(), limitMs);
+export function stallAwareTimeout(limitMs: number, fire: () => void): () => void {
+  const deadline = new StallAwareDeadline(performance.now(), limitMs);
   let timer: ReturnType<typeof setTimeout>;
   const tick = (): void => (deadline.tick(performance.now()) ? fire() : wait());
   const wait = (): void => {

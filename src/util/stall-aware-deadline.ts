@@ -12,7 +12,7 @@ const EXCUSED_MS_MAX = 30_000;
 export const RENEWAL_WATCH_MS = 2000;
 
 /** A deadline that moves while the agent is delayed. All times are monotonic milliseconds. */
-export class PatientDeadline {
+export class StallAwareDeadline {
   /** When it passes, if there is no further delay. */
   at: number;
   readonly #tickMs: number;

@@ -6,7 +6,7 @@ import { configurationOf } from "./group.ts";
 import { type Alone, append, Machine, ok, only, sent } from "./machine.ts";
 
 const T = 50;
-const PATIENCE = 500;
+const GRACE = 500;
 /** The pause before a campaign, in which a follower reads pending messages. */
 const LISTEN = 2;
 
@@ -14,13 +14,13 @@ const LISTEN = 2;
 type Port = "open" | "closed" | "lost";
 
 function follower(options: Alone = {}): Machine {
-  const machine = new Machine({ timings: { patienceMs: PATIENCE }, ...options });
+  const machine = new Machine({ timings: { gracePeriodMs: GRACE }, ...options });
   machine.from("b", append({}));
   return machine;
 }
 
 function leader(options: Alone = {}): Machine {
-  const machine = new Machine({ timings: { patienceMs: PATIENCE }, ...options });
+  const machine = new Machine({ timings: { gracePeriodMs: GRACE }, ...options });
   machine.lead("b");
   for (const id of ["b", "c"]) machine.from(id, ok(2));
   return machine;
@@ -53,7 +53,7 @@ const preVote = (term = 3): RequestVote => ({
 });
 
 for (const port of ["closed", "lost"] as const)
-  test(`a follower campaigns exactly as soon as without patience if the leader's port is ${port}`, () => {
+  test(`a follower campaigns exactly as soon as without a grace period if the leader's port is ${port}`, () => {
     for (let seed = 1; seed <= 20; seed += 1) {
       const { tookMs } = wait(follower({ seed }), Infinity, port);
       assert.equal(tookMs, wait(follower({ seed, timings: {} }), Infinity, port).tookMs);
@@ -61,26 +61,26 @@ for (const port of ["closed", "lost"] as const)
     }
   });
 
-test("a follower waits for a stalled leader, and campaigns at a random time after its patience", () => {
+test("a follower waits for a stalled leader, and campaigns at a random time after its grace period", () => {
   const times = new Set<number>();
   for (let seed = 1; seed <= 20; seed += 1) {
     const machine = follower({ seed });
     const { tookMs } = wait(machine, Infinity, "open");
     assert.equal(machine.raft.role, "pre-candidate");
-    between(tookMs, PATIENCE, PATIENCE + T + LISTEN);
+    between(tookMs, GRACE, GRACE + T + LISTEN);
     times.add(tookMs);
   }
   assert.ok(times.size > 10);
 });
 
-test("a follower does not probe while it hears its leader, and each silence gets the whole patience", () => {
+test("a follower does not probe while it hears its leader, and each silence gets the whole grace period", () => {
   const machine = follower();
   for (let beat = 0; beat < 20; beat += 1) {
     assert.deepEqual(wait(machine, 10, "open").effects, []);
     machine.from("b", append({}));
   }
   for (let stall = 0; stall < 3; stall += 1) {
-    wait(machine, PATIENCE - 1, "open");
+    wait(machine, GRACE - 1, "open");
     assert.equal(machine.raft.leader, "b");
     machine.from("b", append({}));
   }
@@ -90,14 +90,14 @@ for (const [port, mostMs] of [
   ["closed", 1.5 * T],
   ["lost", 3 * T],
 ] as const)
-  test(`a follower's patience ends soon after a stalled leader's port is ${port}`, () => {
+  test(`a follower's grace period ends soon after a stalled leader's port is ${port}`, () => {
     const machine = follower();
     wait(machine, 4 * T, "open");
     between(wait(machine, Infinity, port).tookMs, 0, mostMs + LISTEN);
     assert.equal(machine.raft.role, "pre-candidate");
   });
 
-test("a follower's patience ends for good when its leader shows that it no longer leads", () => {
+test("a follower's grace period ends for good when its leader shows that it no longer leads", () => {
   for (const message of [preVote(), { type: "vote-response", term: 2, preVote: true, granted: false } as const]) {
     const machine = follower();
     const { effects } = wait(machine, 4 * T, "open");
@@ -121,7 +121,7 @@ test("a leader that stepped down for a full disk answers a pre-vote with a refus
   ]);
 });
 
-test("a patient follower gives no pre-vote to a third server, but it votes in an election that has begun", () => {
+test("a follower in a grace period gives no pre-vote to a third server, but it votes in an election that has begun", () => {
   const machine = follower();
   wait(machine, 4 * T, "open");
   assert.deepEqual(sent(machine.from("c", preVote())), []);
@@ -132,7 +132,7 @@ test("a patient follower gives no pre-vote to a third server, but it votes in an
 
 test("a follower that was itself stalled probes and listens before it campaigns", () => {
   const machine = follower();
-  assert.equal(only(machine.after(2 * PATIENCE), "probe").length, 1);
+  assert.equal(only(machine.after(2 * GRACE), "probe").length, 1);
   between(wait(machine, Infinity, "lost").tookMs, T / 2, 1.5 * T + LISTEN);
 });
 
@@ -148,13 +148,13 @@ test("a follower whose timers are always late still campaigns in the end", () =>
 test("a read replica keeps a stalled leader for as long as voters do, and asks for no vote", () => {
   const machine = follower({ configuration: configurationOf(["b", "c"], ["a"]) });
   const { tookMs, effects } = wait(machine, Infinity, "open");
-  between(tookMs, PATIENCE, PATIENCE + T + LISTEN);
+  between(tookMs, GRACE, GRACE + T + LISTEN);
   assert.equal(machine.raft.leader, null);
   assert.deepEqual(sent(effects), []);
 });
 
 for (const [port, leastMs] of [
-  ["open", PATIENCE],
+  ["open", GRACE],
   ["closed", T],
   ["lost", 2 * T],
 ] as const)
@@ -176,7 +176,7 @@ test("a leader keeps the lead when the round trip suddenly outlasts the election
   assert.equal(machine.raft.role, "leader");
 });
 
-test("a patient leader has no lease, and confirms no read", () => {
+test("a leader in a grace period has no lease, and confirms no read", () => {
   const machine = leader();
   assert.ok(machine.raft.canReadLocally(machine.now));
   wait(machine, T, "open");
@@ -188,7 +188,7 @@ test("a patient leader has no lease, and confirms no read", () => {
 
 test("a leader that was stalled gives no pre-vote, and waits for its followers' replies", () => {
   const machine = leader();
-  machine.now += 2 * PATIENCE;
+  machine.now += 2 * GRACE;
   assert.deepEqual(sent(machine.from("b", preVote())), []);
   wait(machine, 2 * T, "open");
   assert.equal(machine.raft.role, "leader");
@@ -206,7 +206,7 @@ test("nobody probes a witness", () => {
   const configuration = configurationOf(["a", "b", "w"]);
   const probed = only(wait(leader({ configuration }), Infinity, "open").effects, "probe");
   assert.deepEqual([...new Set(probed.map(({ peer }) => peer))], ["b"]);
-  const led = new Machine({ configuration, timings: { patienceMs: PATIENCE } });
+  const led = new Machine({ configuration, timings: { gracePeriodMs: GRACE } });
   led.from("w", append({}));
   assert.deepEqual(only(wait(led, Infinity, "open").effects, "probe"), []);
 });

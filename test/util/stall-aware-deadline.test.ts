@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PatientDeadline } from "../../src/util/patient-deadline.ts";
+import { StallAwareDeadline } from "../../src/util/stall-aware-deadline.ts";
 
 /** When a deadline of one second passes, if each tick is as late as `lateMs` says. */
 function passesAt(lateMs: (tick: number) => number): number {
-  const deadline = new PatientDeadline(0, 1000);
+  const deadline = new StallAwareDeadline(0, 1000);
   for (let tick = 1; ; tick++) {
     const now = deadline.tickAt + lateMs(tick);
     if (deadline.tick(now)) return now;
