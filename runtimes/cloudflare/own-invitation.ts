@@ -27,7 +27,9 @@ export function invitationOf(environment: Environment, hasAcls: boolean): Worker
   return given !== null && invitationFault(given, environment, hasAcls) === null ? given : null;
 }
 
-/** The key that admits a server's call, or "". With a mistyped address, a stranger has got it, so it opens nothing. */
+/**
+ * The key that admits a server's call, or "". With a mistyped address, somebody else has got it, so it opens nothing.
+ */
 export function invitedKey(environment: Environment, hasAcls: boolean, { hostname, pathname }: URL): string {
   const invitation = pathname === TUNNEL_PATH ? givenInvitation(environment) : invitationOf(environment, hasAcls);
   return invitation !== null && URL.parse(invitation.address)?.hostname === hostname ? invitation.key : "";

@@ -13,7 +13,7 @@ import type { Carried, Queued, Ready, Received } from "./received.ts";
 import { locationOf } from "./redirects.ts";
 import { CUT_OFF_MS, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { Silence, takesLong, timeoutSleep } from "./silence.ts";
-import { foreignReplyTest } from "./strangers.ts";
+import { foreignReplyTest } from "./foreign-replies.ts";
 
 export type { ClientFetch };
 
@@ -185,7 +185,7 @@ export class Transport {
   readonly #base: string;
   /** The datacenters that have answered. */
   readonly #reached = new Set<string>();
-  readonly #isStranger = foreignReplyTest();
+  readonly #isForeign = foreignReplyTest();
   #hadHeaders = false;
   readonly #queue: Queue | undefined;
   readonly #carrier: Carrier | undefined;
@@ -287,18 +287,18 @@ export class Transport {
       : await this.#fetch(request, base + target, isWhole ? undefined : isExpected);
     const { response, text = "" } = reply;
     const { status } = response;
-    let isStranger = !carried && this.#isStranger(route, response, reply.text?.trim());
+    let isForeign = !carried && this.#isForeign(route, response, reply.text?.trim());
     if (response.headers?.get("X-Consul-Index")) this.#hadHeaders = true;
-    else if (isStranger && status === 404 && !text && route.startsWith("GET kv/"))
-      isStranger = !(await this.#hidesHeaders(options));
+    else if (isForeign && status === 404 && !text && route.startsWith("GET kv/"))
+      isForeign = !(await this.#hidesHeaders(options));
     let error: ClientError | undefined;
     if (reply.isBorrowed) error = unsentError(status, text.trim());
-    else if (isStranger && (locationOf(response) || response.type === "opaqueredirect"))
+    else if (isForeign && (locationOf(response) || response.type === "opaqueredirect"))
       error = redirectError(this.#nameOf(method, base + target, reply), response, text);
     // Under an address with a wrong path, an agent would seem to have no keys.
     else if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
       error = new ClientError(status, text.trim());
-    else if (isStranger) error = foreignReplyError(this.#nameOf(method, base + target, reply), status, text);
+    else if (isForeign) error = foreignReplyError(this.#nameOf(method, base + target, reply), status, text);
     // Consul ignores `at`, and answers for the present.
     else if (at !== undefined && !response.headers.has("X-Proconsul-At"))
       error = new ClientError(501, "the agent does not support point-in-time reads");
@@ -314,7 +314,7 @@ export class Transport {
     // `isOutage` looks for this mark. It is not enumerable, so it stays out of logs.
     if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
     if (reply.text === undefined) response.body?.cancel?.().catch(() => {});
-    throw isStranger ? Object.assign(error, { isStranger }) : error;
+    throw isForeign ? Object.assign(error, { isStranger: true }) : error;
   }
 
   /**

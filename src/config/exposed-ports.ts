@@ -16,7 +16,7 @@ export function isLoopbackOnly(
   hasKey: boolean,
   { tls, trustedNetwork }: AgentConfig = config,
 ): boolean {
-  // With `verify_incoming` alone, a stranger could still gossip, and the leader would call it.
+  // With `verify_incoming` alone, an unauthorized caller could still gossip, and the leader would call it.
   const isMutual = tls.internalRpc.verifyIncoming && (tls.internalRpc.verifyOutgoing || tls.verifyGossip);
   const isClosed = isMutual || (hasKey && config.encryptVerifyIncoming);
   return config.server && deniesByDefault(config) && !isClosed && !trustedNetwork;

@@ -10,7 +10,7 @@ export interface Veto {
   reason: "vetoed" | "protocol" | "address";
   text: string;
   /** The member belongs to another pool, and so does the sender that reported it. */
-  isStranger?: true;
+  isForeign?: true;
   /** It says nothing about a sender that only reported the member. */
   isPersonal?: true;
 }
@@ -58,16 +58,16 @@ function brokenRule(
       if (value === "" || !counts(record)) continue;
       const own = self.record.tags[rule.within] === record.tags[rule.within] ? self.record.tags[rule.tag] : undefined;
       if (own === undefined ? joiner === null : own === value) continue;
-      const isStranger = (one: MemberRecord): boolean =>
+      const isForeign = (one: MemberRecord): boolean =>
         one.name !== record.name &&
         (one.tags[rule.tag] ?? value) !== value &&
         one.tags[rule.within] === record.tags[rule.within] &&
         counts(one);
-      const stranger =
-        table.all.find(({ state, record: one }) => (state === "alive" || state === "suspect") && isStranger(one))
-          ?.record ?? others.find(isStranger);
-      if (stranger === undefined && own === undefined) continue;
-      other = (stranger ?? self.record).name;
+      const foreign =
+        table.all.find(({ state, record: one }) => (state === "alive" || state === "suspect") && isForeign(one))
+          ?.record ?? others.find(isForeign);
+      if (foreign === undefined && own === undefined) continue;
+      other = (foreign ?? self.record).name;
     } else {
       // `others` need no check here: each is checked again as it is added to the table.
       for (const { state, record: one } of value === "" ? [] : table.tagged(rule.tag, value))
@@ -80,7 +80,7 @@ function brokenRule(
     return {
       reason: "vetoed",
       text,
-      ...(rule.type === "agree" && joiner !== null ? { isStranger: true as const } : {}),
+      ...(rule.type === "agree" && joiner !== null ? { isForeign: true as const } : {}),
       ...(rule.type === "none-of" ? { isPersonal: true as const } : {}),
     };
   }

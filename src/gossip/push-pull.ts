@@ -61,7 +61,7 @@ function sendDigest(core: GossipCore, address: string, digest: Digest): void {
 
 /** Merges the caller's rows, then replies with the parts whose hashes differ. */
 export function onDigest(core: GossipCore, request: number, { from, target, salt, hashes, state }: Digest): void {
-  // Only its whole state shows whether a stranger belongs to this pool.
+  // Only its whole state shows whether an unknown member belongs to this pool.
   if (target !== core.name || isMissed(core, from))
     return core.respond(request, { type: "refused", reason: "wrong-target", text: "send the whole state" });
   mergeState(core, from, state, null, false, null);
@@ -114,7 +114,7 @@ export function mergeState(
     const veto = vetoOf(record, core.admission, fresh, joiner);
     if (veto === null) continue;
     core.drop(veto.reason);
-    if (veto.isPersonal === true ? record.name === from : isJoin || veto.isStranger === true) return veto;
+    if (veto.isPersonal === true ? record.name === from : isJoin || veto.isForeign === true) return veto;
     vetoed.add(record.name);
   }
   if (state.time > 0) core.clock.witness(state.time - 1);

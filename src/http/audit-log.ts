@@ -83,7 +83,10 @@ function split(target: string): [path: string, query: QueryString] {
   return at < 0 ? [target, new QueryString("")] : [target.slice(0, at), new QueryString(target.slice(at + 1))];
 }
 
-/** A stranger chooses these texts. Without limits, a few requests would push every other line out of the log. */
+/**
+ * An unauthorized caller chooses these texts. Without limits, a few requests would push every other line out of the
+ * log.
+ */
 const PATH_CHARS_MAX = 1024;
 const TEXT_CHARS_MAX = 256;
 const PARAMS_MAX = 16;

@@ -1,4 +1,4 @@
-// Tries every method of the client against silence, a stranger's reply, an abort and `close()`.
+// Tries every method of the client against silence, a foreign reply, an abort and `close()`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
@@ -7,7 +7,7 @@ import { ClientError, createClient as appClient } from "../../src/client/index.t
 import { isOutage } from "../../src/client/outage.ts";
 import { FakeClock, settle, until, whilst } from "./fake-clock.ts";
 import { HANDLES, LONG, PATIENT, PLAIN, TIMED, UNTRIED } from "./method-cases.ts";
-import { served, STRANGERS } from "./stranger-replies.ts";
+import { served, FOREIGN_REPLIES } from "./foreign-reply-samples.ts";
 
 const CASES = new Map([...PLAIN, ...LONG, ...TIMED, ...PATIENT]);
 
@@ -122,10 +122,10 @@ test("silence makes every method fail or ask again, unless it rightly takes long
     await it.end();
   }));
 
-for (const [name, stranger] of Object.entries(STRANGERS))
+for (const [name, foreign] of Object.entries(FOREIGN_REPLIES))
   test(`${name} is an outage for every method`, () =>
     tryAll(async (method) => {
-      const it = await start(method, stranger);
+      const it = await start(method, foreign);
       if (PATIENT.has(method)) {
         await whilst(
           it.clock,
@@ -168,7 +168,7 @@ test("`close()` ends every wait that has no limit, and lets single requests fini
     await it.end();
   }));
 
-test("no method takes an agent for a stranger, even if its headers are hidden", async () => {
+test("no method takes an agent's reply for a foreign one, even if its headers are hidden", async () => {
   for (const hides of [false, true]) {
     await using agent = await startTestAgent({ fetch: () => new Response() });
     const client = createClient({

@@ -57,7 +57,7 @@ const ALLOWED: Record<string, number> = {
   "src/agent/pool/older-agents.ts": 1,
   "src/client/routing/chain-transport.ts": 1,
   "src/client/send-once.ts": 1,
-  "src/client/strangers.ts": 3,
+  "src/client/foreign-replies.ts": 3,
   "src/client/transport.ts": 1,
   "src/config/definitions/definition-decoder.ts": 1,
   "src/features/mesh/xds/resources/unobeyed.ts": 2,

@@ -17,10 +17,10 @@ export const STATE_COPIES = 10;
 /** Clients have this part of the limit even if the records have filled it. */
 const SHARE_MIN = 0.1;
 /** What all callers without rights share. Each of their watchers also costs billed requests and rows. */
-const STRANGER_BYTES = 512 * KIB;
+const UNAUTHORIZED_BYTES = 512 * KIB;
 
-/** `public` is an anonymous caller with rights. A `stranger` is one without, and `unknown` has an invalid token. */
-export type CallerClass = "trusted" | "public" | "stranger" | "unknown";
+/** `public` is an anonymous caller with rights. A `denied` one has none, and `unknown` has an invalid token. */
+export type CallerClass = "trusted" | "public" | "denied" | "unknown";
 
 /** What one client takes. */
 export interface Share {
@@ -38,14 +38,14 @@ export async function callerClassOf(agent: Agent, token: string): Promise<Caller
   const rights = await rightsOf(agent, token);
   if (rights === null) return "unknown";
   if (token !== "" && rights.accessorId !== ANONYMOUS_ACCESSOR_ID) return "trusted";
-  return reachOf(rights).hasAny ? "public" : "stranger";
+  return reachOf(rights).hasAny ? "public" : "denied";
 }
 
 /** The account of one instance of an object. */
 export class ClientMemory {
   readonly lists: WaitingLists = new WaitingLists();
   readonly #shares = new Map<object, Share>();
-  readonly #used: Record<CallerClass, number> = { trusted: 0, public: 0, stranger: 0, unknown: 0 };
+  readonly #used: Record<CallerClass, number> = { trusted: 0, public: 0, denied: 0, unknown: 0 };
 
   /** Sets what a socket or a request takes. Null ends that. */
   set(holder: object, share: Share | null): void {
@@ -58,8 +58,8 @@ export class ClientMemory {
 
   /** Whether there is room for this much more. */
   fits({ server: { memory, state } }: Agent, { standing, bytes }: Share): boolean {
-    const { trusted, public: anonymous, stranger, unknown } = this.#used;
-    if (standing === "unknown" || standing === "stranger") return stranger + unknown + bytes <= STRANGER_BYTES;
+    const { trusted, public: anonymous, denied, unknown } = this.#used;
+    if (standing === "unknown" || standing === "denied") return denied + unknown + bytes <= UNAUTHORIZED_BYTES;
     const { limitBytes } = memory!;
     const max = Math.max(limitBytes * SHARE_MIN, limitBytes - state.held!.bytes);
     return trusted + anonymous + bytes <= max && (standing === "trusted" || anonymous + bytes <= max / 2);
@@ -68,7 +68,7 @@ export class ClientMemory {
   /** The reply for a new client that does not fit, or null. */
   refusal(agent: Agent, share: Share): Response | null {
     if (this.fits(agent, share)) return null;
-    if (share.standing === "stranger")
+    if (share.standing === "denied")
       return new Response("Permission denied: send a token with rights\n", {
         status: 403,
         headers: codeHeader("permission-denied/right-missing"),

@@ -5,7 +5,7 @@ import type { Reply } from "../../../src/http/reply.ts";
 import { givenToken } from "../acl-mismatch.ts";
 import { type ClientMemory, callerClassOf, WATCHER_BYTES } from "./client-memory.ts";
 
-/** A login fits in this, so strangers cannot keep it out. */
+/** A login fits in this, so unauthorized callers cannot keep it out. */
 const SMALL_BODY_BYTES = 16 * 1024;
 const UNKNOWN_BODY_BYTES = 128 * 1024;
 

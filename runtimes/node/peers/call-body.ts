@@ -1,5 +1,5 @@
 // Reads the body of a call from another agent. It must be whole before it can be authenticated, so the limits here are
-// all that stands between a stranger and the server's memory.
+// all that stands between an unauthorized caller and the server's memory.
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { memoryShare } from "../../../src/util/memory-budget.ts";

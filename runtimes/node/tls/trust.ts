@@ -79,7 +79,7 @@ export async function openTrusted<T extends { destroy(): unknown }>(
     return await open(trusting);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    // A self-signed stranger is too common to be worth a second connection.
+    // An unknown self-signed certificate is too common to be worth a second connection.
     if (!mayBeUnusual(code) || (code === "DEPTH_ZERO_SELF_SIGNED_CERT" && options.ca === undefined)) throw error;
     const { isUnusualButValid } = await import("./unusual-chain.ts");
     const opened = await open({ ...trusting, rejectUnauthorized: false }).catch(() => null);

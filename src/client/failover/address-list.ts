@@ -3,14 +3,14 @@
 import { CLUSTER_HEADER, CLUSTER_WAIT_MS, IN_MEMORY_HEADER } from "../../types/cluster-pin.ts";
 import { type Clock, isEdgeRuntime, type Sleep, startTimer } from "../clock.ts";
 import { HEDGE_MS, OWED_MS } from "../retries-and-timeouts.ts";
-import { type ForeignReplyTest, foreignReplyTest } from "../strangers.ts";
+import { type ForeignReplyTest, foreignReplyTest } from "../foreign-replies.ts";
 import { isCrossOrigin } from "./verdict.ts";
 
 /** One entry of `addresses`. */
 export class Address {
   /** With its scheme, and without a slash at the end. */
   readonly url: string;
-  readonly isStranger: ForeignReplyTest = foreignReplyTest();
+  readonly isForeign: ForeignReplyTest = foreignReplyTest();
   /** For each datacenter, until when writes go without a key. */
   readonly keylessUntil: Map<string, number> = new Map();
   /** The cluster that it named last. */

@@ -204,7 +204,7 @@ export class Call implements Carried {
     reply.address = address.url;
     this.#plan.list.replied(address, response);
     this.#plan.slots.learn(response, this.#plan.clock.now() - sentAt);
-    return judgeReply(reply, form, address.isStranger(`${method} ${path}`, response, text?.trim()), outcomes);
+    return judgeReply(reply, form, address.isForeign(`${method} ${path}`, response, text?.trim()), outcomes);
   }
 
   #decide(attempt: Attempt, verdict: Verdict): void {

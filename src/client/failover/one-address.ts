@@ -13,7 +13,7 @@ import {
   BALANCER_MS,
   STRICT_BYTES_MAX,
 } from "../retries-and-timeouts.ts";
-import { foreignReplyTest } from "../strangers.ts";
+import { foreignReplyTest } from "../foreign-replies.ts";
 import type { ClientRequest, Keys } from "../transport.ts";
 import { withDefaults } from "../with-defaults.ts";
 import { randomKey, Slots, strictUrl } from "./slots.ts";

@@ -72,7 +72,7 @@ export interface Verdict {
 const DOWN = /^(not?-leader|unreachable|disk-full|storage-failed|migrating|shutting-down)/;
 
 /** Judges an attempt that got a reply. */
-export function judgeReply(reply: Received, form: Form, isStranger: boolean, outcomes?: readonly number[]): Verdict {
+export function judgeReply(reply: Received, form: Form, isForeign: boolean, outcomes?: readonly number[]): Verdict {
   const { status, headers } = reply.response;
   const code = codeOf(reply.response);
   const isMisdirected = headers?.get(CLUSTER_HEADER) ? status === MISDIRECTED : code === "no-leader/wrong-server";
@@ -82,16 +82,16 @@ export function judgeReply(reply: Received, form: Form, isStranger: boolean, out
       if (said === "honoured") return "final";
       if (status === 412) return said === "expired" ? said : "keyless";
       // Consul lacks the path, and a proxy may allow only those that it knows.
-      if (status === 404 || status === 405 || (status === 403 && isStranger)) return "keyless";
+      if (status === 404 || status === 405 || (status === 403 && isForeign)) return "keyless";
     }
     if (isMisdirected) return "down";
     if (status === MISDIRECTED) return "odd";
     if (isUnknown(reply)) return "down";
     if (code.startsWith("rate-limited")) return "answer";
-    if (!isStranger && (status < 500 || status === 501 || outcomes?.includes(status))) return "answer";
+    if (!isForeign && (status < 500 || status === 501 || outcomes?.includes(status))) return "answer";
     if ((code ? DOWN.test(code) : status > 501) || reachedNoLeader(reply.text)) return "down";
     // Another server may have room for what this one refuses. Consul gives status 500 to outages and bad input alike.
-    return isStranger || status > 501 || (!code && isOutage({ status, body: reply.text })) ? "odd" : "answer";
+    return isForeign || status > 501 || (!code && isOutage({ status, body: reply.text })) ? "odd" : "answer";
   };
   return { kind: kindOf(), mayHaveWritten: mayHaveWritten(reply), isMisdirected, reply };
 }

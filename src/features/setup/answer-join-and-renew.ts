@@ -22,7 +22,9 @@ import type { Signer } from "./lock-out/signer.ts";
 const SKEW_MAX_MS = 60_000;
 const REFUSALS_PER_SECOND = 2;
 const REFUSALS_AT_ONCE = 32;
-/** Past the rate, a refusal takes this long. A valid invitation never waits, so strangers cannot keep it out. */
+/**
+ * Past the rate, a refusal takes this long. A valid invitation never waits, so unauthorized callers cannot keep it out.
+ */
 const REFUSAL_DELAY_MS = 2000;
 
 /** Answers those calls. */

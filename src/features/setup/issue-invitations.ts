@@ -148,7 +148,7 @@ export class ServerInviter implements Inviter {
     }
     const find = (): Invitation | null =>
       server.state.invitations().value.find((each) => each.SecretHash === secretHash) ?? null;
-    // A stranger must cost neither a check of a signature nor an entry in the log.
+    // An unauthorized caller must cost neither a check of a signature nor an entry in the log.
     const keyHash = find() === null ? "" : await keyHashOf(csr);
     const joiner = { node, keyHash, nowMs: Math.floor(platform.wall()) };
     // Only a machine that nothing but its name keeps out may free that name.

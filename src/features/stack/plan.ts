@@ -94,7 +94,7 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
   }
 }
 
-/** A folder that may be a stranger's is stopped only if it would write. */
+/** A folder that may be another team's is stopped only if it would write. */
 function addRecognition(planned: Planned): void {
   const { plan, survey } = planned;
   const { stop, note } = survey.recognition;

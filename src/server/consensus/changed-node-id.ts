@@ -7,7 +7,7 @@ import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 type Log = Pick<Raft, "configuration" | "lastIndex">;
 
 /** True if the log belongs to a group that does not include this server. */
-const isStranger = ({ configuration: { servers }, lastIndex }: Log, id: string): boolean =>
+const isUnlisted = ({ configuration: { servers }, lastIndex }: Log, id: string): boolean =>
   lastIndex > 0 && servers.length > 0 && !servers.some((server) => server.id === id);
 
 /**
@@ -16,12 +16,12 @@ const isStranger = ({ configuration: { servers }, lastIndex }: Log, id: string):
  */
 export function formerSelf(log: Log, id: string, address: string): Server | null {
   const [only, ...others] = log.configuration.servers;
-  return isStranger(log, id) && others.length === 0 && only?.address === address ? only : null;
+  return isUnlisted(log, id) && others.length === 0 && only?.address === address ? only : null;
 }
 
 /** Explains the id mismatch and how to fix it. Returns "" if there is no mismatch. */
 export function changedNodeIdAdvice(log: Log, id: string): string {
-  if (!isStranger(log, id)) return "";
+  if (!isUnlisted(log, id)) return "";
   const servers = log.configuration.servers.map((server) => `${server.id} (${server.address})`).join(", ");
   const leftAdvice =
     'if this server ran "leave", start the voter that it left behind. If that one has lost its data, the last copy is ' +

@@ -41,7 +41,7 @@ const FORGET_EVERY_MS = 3_600_000;
 const RETRY_MS = 10_000;
 /** The poll interval of resting links, where one end sleeps when idle. */
 export const REST_MS: number = 5 * 60_000;
-/** Strangers can send unknown tokens, so those cause at most one poll in this time. */
+/** Unauthorized callers can send unknown tokens, so those cause at most one poll in this time. */
 const MISSED_TOKEN_MS = 10_000;
 const NEXT = "next";
 

@@ -24,7 +24,7 @@ const TIMEOUT_MS = 2000;
 /** How often to check for unfinished steps. */
 const POLL_MS = 1000;
 /** The delay before reporting that this server is missing from its own log, since a leader may still add it. */
-const STRANGER_MS = 10_000;
+const UNLISTED_MS = 10_000;
 /** The minimum interval between notifications to a dropped server. */
 const TELL_MS = 1000;
 
@@ -140,7 +140,7 @@ export class Recovery {
       });
       this.#host.consensus().recover({ servers: [{ id, address, voter: true }] }, server.raft.term);
     } else if (this.#idAdvice !== "")
-      timers.after(STRANGER_MS, () => {
+      timers.after(UNLISTED_MS, () => {
         if (!this.#stopped && this.#idAdvice !== "") log("error", this.#idAdvice);
       });
   }

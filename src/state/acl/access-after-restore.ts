@@ -284,7 +284,7 @@ function merge(
   for (const [key, token] of theirs.aclTokens)
     if ((isPrimary || token.Local) && !used.has(key) && !used.has(token.SecretID)) rows.aclTokens.set(key, token);
 
-  // Only a datacenter that denied by default has given its anonymous token no more than strangers may have.
+  // Only a datacenter that denied by default has given its anonymous token no more than unauthorized callers may have.
   const [ours, anonymous] = [rows, theirs].map(({ aclTokens }) => aclTokens.get(ANONYMOUS_ACCESSOR_ID));
   const wasSecure = isFromInit && purposesIn(theirs).some(({ Purpose }) => Purpose === "agent" || Purpose === "dns");
   if (isFirst && isPrimary && wasSecure && anonymous !== undefined && ours?.CreateIndex === ours?.ModifyIndex)

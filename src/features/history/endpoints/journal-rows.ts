@@ -218,10 +218,10 @@ function withoutOldEntries(row: JournalRow, rights: Rights, present: StateStore)
   };
   const { Kind, Name } = (row.After ?? row.Before) as ConfigEntry;
   // Anybody may read the global entries, which is no reason to learn who writes them.
-  const isStranger =
+  const hidesAuthor =
     entryNeeds(Kind, Name, "read").length === 0 && !rights.allows("mesh", "", "read") && !seesAcls(rights);
   const { By: _by, ...unsigned } = row;
-  return { ...(isStranger ? unsigned : row), Before: shown(row.Before), After: shown(row.After) };
+  return { ...(hidesAuthor ? unsigned : row), Before: shown(row.Before), After: shown(row.After) };
 }
 
 /** A page without the values that `isGuarded` and `isGuardedEntry` name. */

@@ -89,7 +89,7 @@ async function probePort(
   Kind: PortProbe["Kind"],
   Address: string,
   timeoutMs: number,
-  isStranger: boolean,
+  mayBeForeign: boolean,
 ): Promise<PortProbe> {
   const well: PortProbe = { Kind, Address, Fault: "", Detail: "", OffsetMs: null };
   const client = Kind === "server" ? network.client : network.memberClient;
@@ -100,7 +100,7 @@ async function probePort(
     if (!(error instanceof OperationalError)) throw error;
     const { message, code } = error;
     const fault = faultOf(error);
-    if (isStranger && error.subcode === "no-member-calls")
+    if (mayBeForeign && error.subcode === "no-member-calls")
       return { ...well, Fault: "foreign", Detail: "it is not an agent of this datacenter, or it wants a gossip key" };
     // A member serves no pings on its gossip port, but to say so it has had to accept the call.
     if (code === "unsupported" && fault === "other") return well;

@@ -1,9 +1,12 @@
-// Tells an agent's reply from that of a stranger, such as a proxy without a route or a sign-in page.
+// Tells an agent's reply from a foreign one, such as that of a proxy without a route or a sign-in page.
 //
 // An agent's headers settle it. But old versions of Consul omit them on many routes, CORS may hide them, and mocks
 // seldom have them. Such a reply is judged by whether an agent could have sent its body on that route.
 
-/** Whether a reply is a stranger's. `route` is like "GET kv/a". `text` is trimmed, and undefined for a stream. */
+/**
+ * Whether a reply comes from something other than an agent. `route` is like "GET kv/a". `text` is trimmed, and
+ * undefined for a stream.
+ */
 export type ForeignReplyTest = (route: string, response: Response, text: string | undefined) => boolean;
 
 /** Returns the test for one address. It remembers which headers have come through from there. */

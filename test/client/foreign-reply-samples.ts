@@ -9,7 +9,7 @@ export const served = (status: number, body = "", headers: Record<string, string
 const html = { "Content-Type": "text/html", Vary: "Accept-Encoding" };
 const json = { "Content-Type": "application/json" };
 
-export const STRANGERS: Record<string, () => Response> = {
+export const FOREIGN_REPLIES: Record<string, () => Response> = {
   "a page with 404": () => served(404, PAGE, html),
   "a text with 404": () => served(404, "404 page not found\n"),
   "JSON with 404": () => served(404, '{"message":"no route"}', json),

@@ -6,15 +6,15 @@ import { startTestAgent } from "../../runtimes/testing/index.ts";
 import { holdSession } from "../../src/client/locks/held-session.ts";
 import { createClient, text } from "../../src/client/index.ts";
 import { isOutage } from "../../src/client/outage.ts";
-import { foreignReplyTest } from "../../src/client/strangers.ts";
+import { foreignReplyTest } from "../../src/client/foreign-replies.ts";
 import { eventually } from "../support/eventually.ts";
 import { FakeClock, until, whilst } from "./fake-clock.ts";
-import { served, STRANGERS } from "./stranger-replies.ts";
+import { served, FOREIGN_REPLIES } from "./foreign-reply-samples.ts";
 
-test("replicas, storage, sessions and registrations outlast every stranger", async () => {
+test("replicas, storage, sessions and registrations outlast every foreign reply", async () => {
   await using agent = await startTestAgent();
   await agent.client.kv.put("flags/a", "on");
-  for (const [name, stranger] of Object.entries(STRANGERS)) {
+  for (const [name, foreign] of Object.entries(FOREIGN_REPLIES)) {
     const clock = new FakeClock();
     let isAway = false;
     let writes = 0;
@@ -24,7 +24,7 @@ test("replicas, storage, sessions and registrations outlast every stranger", asy
       storage: { get: async () => null, set: async () => void writes++ },
       async fetch(url, init) {
         if (url.includes("/renew/")) renewals.push(isAway);
-        return isAway ? stranger() : agent.fetch(url, init);
+        return isAway ? foreign() : agent.fetch(url, init);
       },
     });
     const options = { background: false };
@@ -55,9 +55,9 @@ test("replicas, storage, sessions and registrations outlast every stranger", asy
   }
 });
 
-test("a client that has never reached an agent knows a stranger too", async () => {
-  for (const [name, stranger] of Object.entries(STRANGERS)) {
-    const c = createClient({ fetch: async () => stranger() });
+test("a client that has never reached an agent knows a foreign reply too", async () => {
+  for (const [name, foreign] of Object.entries(FOREIGN_REPLIES)) {
+    const c = createClient({ fetch: async () => foreign() });
     const calls = [c.kv.get("a"), c.kv.put("a", ""), c.txn([]), c.session.renew("s"), c.health.service("web")];
     await Promise.all(calls.map((call, at) => assert.rejects(call, isOutage, `${name}, call ${at}`)));
   }
