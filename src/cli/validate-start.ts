@@ -28,12 +28,12 @@ export async function checkStart(io: CliIo, config: AgentConfig): Promise<string
     const refusal = (await io.checkRefusal?.(checkRegistration(check).spec)) ?? null;
     if (refusal !== null) throw new CliError(`check ${quote(check.name)}: ${refusal}`);
   }
-  const strays = checks
+  const orphans = checks
     .filter(({ serviceId }) => !ids.has(serviceId))
     .map(({ name, serviceId }) => `check ${quote(name)}: no file defines the service ${quote(serviceId)}`);
   // An existing data directory may hold a service that was registered over the API.
-  if (data === null && strays.length > 0) throw new CliError(strays.join("\n"));
-  return strays.map((stray) => `${stray}, so the agent starts only if it is already registered`);
+  if (data === null && orphans.length > 0) throw new CliError(orphans.join("\n"));
+  return orphans.map((orphan) => `${orphan}, so the agent starts only if it is already registered`);
 }
 
 async function checkAlertFiles(io: CliIo, { alerts }: AgentConfig): Promise<void> {

@@ -47,7 +47,7 @@ export class AddressList {
   /** The first failure since its last reply. Time without calls says nothing about it. */
   #missedSince: number | undefined;
   /** Another cluster, after whose reply the pinned one has answered at the same address. */
-  #stray = "";
+  #foreignCluster = "";
   readonly #clock: Clock;
   /** Chosen at the first call, because a Worker has no random numbers before that. */
   #current: Address | undefined;
@@ -110,7 +110,7 @@ export class AddressList {
     address.owesSince = undefined;
     address.repliedAt = this.#clock.wall();
     if (cluster && cluster === (this.cluster ||= cluster)) {
-      if (address.cluster && address.cluster !== cluster) this.#stray = address.cluster;
+      if (address.cluster && address.cluster !== cluster) this.#foreignCluster = address.cluster;
       this.#isInMemory = headers.has(IN_MEMORY_HEADER);
       this.#missedSince = undefined;
     }
@@ -133,7 +133,7 @@ export class AddressList {
     if (missedSince > sinceMs) return;
     // One address that agrees with itself shows nothing: it may be a balancer.
     const isAgreed = all.length > 1 && all.every((each) => each.cluster === cluster);
-    const isRebuilt = isAgreed && hasInsisted && cluster !== this.#stray;
+    const isRebuilt = isAgreed && hasInsisted && cluster !== this.#foreignCluster;
     if (!isRebuilt && !this.#isInMemory && this.#clock.now() - missedSince < CLUSTER_WAIT_MS) return;
     this.cluster = cluster;
     this.#missedSince = undefined;

@@ -95,8 +95,9 @@ export async function surveyOf(local: Transport, stack: Stack, waivers: Waivers,
   const fresh = stack.records.filter((each) => isFree(each) && !found.has(idOf(each)));
   const owned = withRenames(listed, gone, fresh);
   const named = [...stack.records, ...droppedFrom(owned)];
-  const isStray = (each: Named): boolean => !wanted.has(idOf(each)) && !owned.has(idOf(each)) && !owners.rivalFor(each);
-  const live = withAliases(found, owned, isStray);
+  const isUnclaimed = (each: Named): boolean =>
+    !wanted.has(idOf(each)) && !owned.has(idOf(each)) && !owners.rivalFor(each);
+  const live = withAliases(found, owned, isUnclaimed);
   const ownership = { federation, ledger, owners, recognition, owned, released, leaving };
   return { datacenter, servers, api, ...ownership, named, unknown, live };
 }

@@ -113,9 +113,9 @@ async function readConfig(call: Invocation, type: string, base: Config): Promise
       config[key] = (await dataFlag(call, name))?.trim() || config[key] || required(call, name);
     return config;
   }
-  const stray = kubernetesFlags.find(({ name }) => call.flags.has(name));
-  if (stray !== undefined)
-    throw new UsageError(`-${stray.name} needs the type "kubernetes", and cannot be combined with -config`);
+  const misplaced = kubernetesFlags.find(({ name }) => call.flags.has(name));
+  if (misplaced !== undefined)
+    throw new UsageError(`-${misplaced.name} needs the type "kubernetes", and cannot be combined with -config`);
   if (json === undefined) return base;
   if (!/^\s*[{/#]/.test(json)) throw new UsageError('-config must be a JSON object, "@path" or "-"');
   try {

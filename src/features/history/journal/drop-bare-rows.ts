@@ -56,7 +56,7 @@ export async function withoutBareRows(
       under.filter(({ key }) => key !== prefix),
       ({ key }) => String(key.codePointAt(prefix.length)),
     );
-    // A few strays beside one branch must not widen its prefix.
+    // A few outliers beside one branch must not widen its prefix.
     const isTooWide =
       prefix === "" ||
       branches.some(({ length }) => 2 * length > under.length) ||

@@ -59,7 +59,7 @@ export async function takeSurvey(task: Task, aclVersion: number, mirrored: () =>
   const rows = rowsFrom(state.rows);
   const { index } = state;
   const { record } = task;
-  const strays =
+  const report =
     record.Phase === "lead"
       ? await strayWrites(task, rows, state, knownIndex(record, index), mirrored)
       : { all: [], erased: [] };
@@ -70,8 +70,8 @@ export async function takeSurvey(task: Task, aclVersion: number, mirrored: () =>
     rows,
     unmoved: unmoved(rows),
     leftOut,
-    strayWrites: strays.all,
-    erasedByBack: strays.erased,
+    strayWrites: report.all,
+    erasedByBack: report.erased,
     aclVersion,
   };
 }

@@ -36,7 +36,7 @@ const STATUS_AGE_MS = 2000;
 const PROBE_REST_MS = 5000;
 const ACL_REST_MS = 100;
 const STRAY_REST_MS = 30_000;
-const STRAYS_SHOWN = 1000;
+const STRAY_WRITES_SHOWN = 1000;
 /** A missing key reports the index of Consul's last write to any key. */
 const STRAY_WATCHES = ["/v1/kv/proconsul/migration/missing", "/v1/catalog/nodes"];
 
@@ -172,7 +172,7 @@ export class ServerMigration implements MigrationServer, StepHost {
       ),
       Moved: lan.pool.members.filter(({ status, tags }) => status === "alive" && !isServer(tags)).length,
       Unmoved: findings.unmoved,
-      StrayWrites: findings.strayWrites.slice(0, STRAYS_SHOWN),
+      StrayWrites: findings.strayWrites.slice(0, STRAY_WRITES_SHOWN),
       LeftOut: findings.leftOut,
       ...(Transfer && { Transfer }),
     };

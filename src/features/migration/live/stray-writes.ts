@@ -19,7 +19,7 @@ interface Sides {
 }
 
 /** Descriptions of the stray writes. */
-export interface Strays {
+export interface StrayWriteReport {
   readonly all: string[];
   /** Those that `back` erases. It keeps the nodes of live Consul agents, and the records that only Consul has. */
   readonly erased: string[];
@@ -39,7 +39,7 @@ export async function strayWrites(
   { foreignWrites }: ConsulState,
   since: number,
   mirrored: () => ReadonlySet<string>,
-): Promise<Strays> {
+): Promise<StrayWriteReport> {
   // The snapshots of old versions lack the indexes of nodes.
   const nodes = await task.consul.get<Node[]>("/v1/catalog/nodes?consistent");
   const indexes = new Map(nodes.map(({ Node, ModifyIndex }) => [fold(Node), ModifyIndex]));

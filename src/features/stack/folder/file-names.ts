@@ -10,7 +10,7 @@ const NO_DATA = /^(?:thumbs\.db|desktop\.ini|icon\r|readme(?:\.(?:md|txt|rst|ado
 export const isHidden = (name: string): boolean => HIDDEN.test(name);
 
 /** True for a file that an editor or a system has left, or that is meant for people. */
-export const isStray = (name: string): boolean => isHidden(name) || LEFT_OVER.test(name) || NO_DATA.test(name);
+export const isIgnored = (name: string): boolean => isHidden(name) || LEFT_OVER.test(name) || NO_DATA.test(name);
 
 const NAME_BYTES_MAX = 120;
 const UNSAFE = /[<>:"/\\|?*\p{C}\p{Zl}\p{Zp}\ufffd]|^\s|[\s.]$|~\d/u;
@@ -21,7 +21,7 @@ export const isPortable = (name: string): boolean =>
   name !== "" &&
   !UNSAFE.test(name) &&
   !DEVICE.test(name) &&
-  !isStray(name) &&
+  !isIgnored(name) &&
   name === name.normalize("NFC") &&
   utf8(name).length <= NAME_BYTES_MAX;
 

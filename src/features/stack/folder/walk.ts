@@ -1,13 +1,13 @@
 // Lists and reads a folder's files within limits. Links are followed, and those that lead out of it are noted.
 import type { CliIo } from "../../../cli/io.ts";
 import { messageOf } from "../../../util/error-reason.ts";
-import { isHidden, isStray } from "./file-names.ts";
+import { isHidden, isIgnored } from "./file-names.ts";
 import type { Problems } from "./problems.ts";
 
 /** What it takes to read a folder. */
 export type FolderFiles = Pick<CliIo, "readFile" | "listDir" | "stat" | "realPath" | "importModule">;
 
-/** The most files and folders, stray ones included. */
+/** The most files and folders, ignored ones included. */
 export const ENTRIES_MAX = 500_000;
 /** The most levels of folders below `keys`, `config` and the like. */
 export const LEVELS_MAX = 32;
@@ -77,7 +77,7 @@ export class FolderWalk {
     return null;
   }
 
-  /** What a folder holds, without stray files. */
+  /** What a folder holds, without ignored files. */
   async list(dir: string): Promise<Entry[]> {
     if (this.#entries > ENTRIES_MAX) return [];
     const names = (await this.#files.listDir(dir).catch((error) => this.#refuse(dir, messageOf(error)))) ?? [];
@@ -89,7 +89,7 @@ export class FolderWalk {
       if (isHidden(name)) return null;
       const path = below(dir, name);
       const info = await this.#files.stat(path);
-      if (!info?.isDirectory && isStray(name)) return null;
+      if (!info?.isDirectory && isIgnored(name)) return null;
       if (info === null) return this.#refuse(path, "cannot be opened: expected a file, a folder or a link to one");
       // Reading a pipe would wait for ever.
       if (info.isSpecial) return this.#refuse(path, "is a pipe, a socket or a device: expected a file or a folder");

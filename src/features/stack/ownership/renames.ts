@@ -52,11 +52,11 @@ export function withRenames(owned: Entries, gone: readonly Present[], fresh: rea
 
 /**
  * Adds each owned record that has another name now under the name of its entry, so that a write renames it.
- * @param isStray false for a record that is known by its present name, to this stack or to another.
+ * @param isUnclaimed false for a record that is known by its present name, to this stack or to another.
  */
-export function withAliases(live: State, owned: Entries, isStray: (named: Named) => boolean): State {
-  const strays = [...live.values()].filter((each) => hasId(each) && isStray(each));
-  const byId = new Map(strays.map((each) => [`${each.kind} ${each.stored["ID"]}`, each]));
+export function withAliases(live: State, owned: Entries, isUnclaimed: (named: Named) => boolean): State {
+  const unclaimed = [...live.values()].filter((each) => hasId(each) && isUnclaimed(each));
+  const byId = new Map(unclaimed.map((each) => [`${each.kind} ${each.stored["ID"]}`, each]));
   const all = new Map(live);
   for (const [id, { ID }] of owned) {
     const { kind, name } = namedBy(id);
