@@ -11,7 +11,7 @@ const { values: flags } = parseArgs({
     only: { type: "string", default: "" },
     /** Also prints every body whose stall is longer than this. */
     over: { type: "string", default: "Infinity" },
-    askers: { type: "string", default: "none,root" },
+    tokens: { type: "string", default: "none,root" },
   },
 });
 
@@ -79,21 +79,21 @@ for (const { method, path, schema } of operations)
 
 const server = await startServer(flags.agent);
 try {
-  for (const asker of flags.askers.split(",")) {
+  for (const token of flags.tokens.split(",")) {
     const worst = new Map<string, [number, string]>();
     for (const [method, path, name, body] of cases) {
       const route = `${method} ${path.replace(/0{8}-.*/, "…")}`;
       if (!new RegExp(flags.only).test(`${route} ${name}`)) continue;
       let said = "";
       const stallMs = await stallOf(server, async () => {
-        const reply = await send(server, method, `${path}?source=a&destination=b`, body, asker === "root" ? ROOT : {});
+        const reply = await send(server, method, `${path}?source=a&destination=b`, body, token === "root" ? ROOT : {});
         said = `${name}: ${reply.status} ${reply.text.slice(0, 50).replaceAll("\n", " ")}`;
       });
-      if (stallMs > Number(flags.over)) console.log(`  ${asker} ${stallMs} ms ${route} ${said}`);
+      if (stallMs > Number(flags.over)) console.log(`  ${token} ${stallMs} ms ${route} ${said}`);
       if (stallMs >= (worst.get(route)?.[0] ?? 0)) worst.set(route, [stallMs, said]);
       if (name === "checks") await send(server, "PUT", "/v1/agent/service/deregister/c");
     }
-    console.log(`token: ${asker}`);
+    console.log(`token: ${token}`);
     for (const [route, [stallMs, said]] of worst) console.log(`${String(stallMs).padStart(6)} ms  ${route}  ${said}`);
   }
 } finally {

@@ -29,7 +29,7 @@ const CONTINENTS: ReadonlyMap<string, Place> = new Map([
 ]);
 
 /** The client's location according to the edge (`request.cf`). */
-export interface AskerPlace {
+export interface ClientPlace {
   readonly continent?: string;
   readonly latitude?: string;
   readonly longitude?: string;
@@ -39,8 +39,8 @@ export interface AskerPlace {
 export const REGION_NAMES: readonly string[] = [...REGIONS.keys()];
 
 /** Returns the region nearest to the client, or the first one if the client's location is unknown. */
-export function nearestRegion(regions: readonly string[], asker: AskerPlace | undefined): string {
-  const from = placeOf(asker);
+export function nearestRegion(regions: readonly string[], client: ClientPlace | undefined): string {
+  const from = placeOf(client);
   let [nearest = ""] = regions;
   if (from === undefined) return nearest;
   let best = Number.NEGATIVE_INFINITY;
@@ -54,7 +54,7 @@ export function nearestRegion(regions: readonly string[], asker: AskerPlace | un
   return nearest;
 }
 
-function placeOf({ latitude = "", longitude = "", continent = "" }: AskerPlace = {}): Place | undefined {
+function placeOf({ latitude = "", longitude = "", continent = "" }: ClientPlace = {}): Place | undefined {
   const place: Place = [Number(latitude), Number(longitude)];
   return latitude !== "" && longitude !== "" && place.every(Number.isFinite) ? place : CONTINENTS.get(continent);
 }

@@ -3,7 +3,7 @@
 import { OperationalError } from "../../src/types/error.ts";
 import { restricted } from "./jurisdiction.ts";
 import type { BoundBucket, ObjectNamespace, ObjectStub } from "./object-state.ts";
-import { type AskerPlace, nearestRegion, REGION_NAMES } from "./regions.ts";
+import { type ClientPlace, nearestRegion, REGION_NAMES } from "./regions.ts";
 
 /** What a Worker's `env` must have. The other settings are optional, and an app may have its own. */
 export interface Bindings {
@@ -106,14 +106,14 @@ export function checkerRegionsOf({ CHECKER_REGIONS, CHECKER }: Environment): str
  * Returns the region of the replica nearest to the client; null if there is none or the datacenter is closer.
  * @throws OperationalError if REPLICA_REGIONS is invalid.
  */
-export function replicaRegionOf(environment: Environment, asker: AskerPlace | undefined): string | null {
+export function replicaRegionOf(environment: Environment, token: ClientPlace | undefined): string | null {
   const { REPLICA_REGIONS = "", REPLICA, LOCATION_HINT = "" } = environment;
   if (REPLICA_REGIONS === "") return null;
   const regions = regionsOf("REPLICA_REGIONS", REPLICA_REGIONS);
   if (REPLICA === undefined)
     throw new OperationalError("invalid-request", "REPLICA_REGIONS: Wrangler's configuration binds no REPLICA");
   const others = REGION_NAMES.includes(LOCATION_HINT) ? [LOCATION_HINT] : [];
-  const nearest = nearestRegion([...regions, ...others], asker);
+  const nearest = nearestRegion([...regions, ...others], token);
   return regions.includes(nearest) ? nearest : null;
 }
 

@@ -14,5 +14,5 @@ export const ANONYMOUS_SECRET_ID = "anonymous";
 /** The accessor that stands for an agent's `agent_recovery` token. */
 export const agentRecoveryAccessor = (nodeName: string): string => `agent-recovery:${nodeName}`;
 
-/** What an asker without acl:write sees in place of a secret. */
+/** What a token without acl:write sees in place of a secret. */
 export const HIDDEN_SECRET = "<hidden>";

@@ -1,9 +1,9 @@
-// What a request needs, and what an asker is allowed to do, in the terms of Consul's rule language:
+// What a request needs, and what a token is allowed to do, in the terms of Consul's rule language:
 // https://developer.hashicorp.com/consul/docs/reference/acl/rule
 import { OperationalError } from "../types/error.ts";
 
-/** The token of a request, as it was given. The empty string is the anonymous token. */
-export type Asker = string;
+/** The secret of a request's token, as it was given. The empty string is the anonymous token. */
+export type TokenSecret = string;
 
 /** A kind of thing that rules protect. */
 export type Resource =
@@ -38,7 +38,7 @@ export interface Need {
   readonly or?: Need;
 }
 
-/** What one asker may do. It never changes: a changed token, role or policy gives new rights. */
+/** What one token may do. It never changes: a changed token, role or policy gives new rights. */
 export interface Rights {
   /** Identifies the token without revealing it. Empty while ACLs are off. */
   readonly accessorId: string;
@@ -54,7 +54,7 @@ export interface Rights {
   refusal(need: Need): OperationalError;
 }
 
-/** The rights of every asker while ACLs are off. */
+/** The rights of every token while ACLs are off. */
 export const ALL_RIGHTS: Rights = {
   accessorId: "",
   isCurrent: true,

@@ -1,6 +1,6 @@
 // The tokens that an agent uses for its own requests. They come from `acl.tokens` or from the API:
 // https://developer.hashicorp.com/consul/api-docs/agent#update-acl-tokens
-import type { Asker } from "../acl/rights.ts";
+import type { TokenSecret } from "../acl/rights.ts";
 import type { AclConfig, AclTokens } from "../config/config-types.ts";
 import type { WatchDefinition } from "../config/definitions/watch-definition.ts";
 import type { Blobs } from "../platform.ts";
@@ -45,7 +45,7 @@ export const tokenKind = (name: string): TokenKind | undefined =>
 /** The tokens of one agent. An empty token is the anonymous one. */
 export class AgentTokens {
   /** A feature may set this, to give a token to a configured watch that names none. "" leaves it the default token. */
-  forWatch?: (watch: WatchDefinition) => Asker;
+  forWatch?: (watch: WatchDefinition) => TokenSecret;
   readonly #tokens: AclTokens;
   /** Null without `enable_token_persistence`. */
   readonly #blobs: Blobs | null;
@@ -99,26 +99,26 @@ export class AgentTokens {
   }
 
   /** For requests that bring no token. */
-  get default(): Asker {
+  get default(): TokenSecret {
     return this.#tokens.default;
   }
 
   /** For the agent's node and its coordinate, and the first choice for deregistrations. */
-  get agent(): Asker {
+  get agent(): TokenSecret {
     return this.#tokens.agent || this.default;
   }
 
-  get dns(): Asker {
+  get dns(): TokenSecret {
     return this.#tokens.dns || this.default;
   }
 
   /** For reading from other datacenters. */
-  get replication(): Asker {
+  get replication(): TokenSecret {
     return this.#tokens.replication;
   }
 
   /** For services and checks from configuration files. */
-  get configFile(): Asker {
+  get configFile(): TokenSecret {
     return this.#tokens.configFileServiceRegistration;
   }
 

@@ -23,16 +23,16 @@ export function redactEach<T>(rows: readonly T[], redact: (row: T) => T | null):
   return shown.every((row, at) => row === rows[at]) ? rows : shown.filter((row) => row !== null);
 }
 
-/** True if the asker may read the node. */
+/** True if the token may read the node. */
 export const seesNode = (rights: Rights, name: string): boolean => rights.allows("node", name, "read");
 
-/** True if the asker may read the service. */
+/** True if the token may read the service. */
 export const seesService = (rights: Rights, name: string): boolean => rights.allows("service", name, "read");
 
-/** True if the asker may read the key. */
+/** True if the token may read the key. */
 export const seesKey = (rights: Rights, key: string): boolean => rights.allows("key", key, "read");
 
-/** True if the asker may read every key under the prefix. */
+/** True if the token may read every key under the prefix. */
 export const seesTree = (rights: Rights, prefix: string): boolean =>
   rights.meets({ ...toRead("key", prefix), scope: "prefix" });
 
@@ -49,9 +49,9 @@ export const visibleChecks = (rows: readonly HealthCheck[], rights: Rights): rea
   keep(rows, (row) => seesCheck(rights, row));
 
 /**
- * Applies ACLs to a list that the asker has narrowed, for example with a filter expression. If any row of the whole
+ * Applies ACLs to a list that the client has narrowed, for example with a filter expression. If any row of the whole
  * list is hidden, the result is a copy and so counts as filtered. Otherwise the `X-Consul-Results-Filtered-By-Acls`
- * header would tell the asker which expressions match a hidden row.
+ * header would tell the client which expressions match a hidden row.
  * @param whole the list before narrowing, or null if it was not narrowed.
  */
 export function visibleAmong<T extends W, W>(
@@ -63,11 +63,11 @@ export function visibleAmong<T extends W, W>(
   return whole.every(isVisible) ? rows : rows.filter(isVisible);
 }
 
-/** True if the asker may read the instance's node and service. */
+/** True if the token may read the instance's node and service. */
 export const seesInstance = (rights: Rights, row: ServiceInstance): boolean =>
   seesNode(rights, row.Node.Node) && seesService(rights, row.Service.Service);
 
-/** True if the asker may read the check's node, and its service if it has one. */
+/** True if the token may read the check's node, and its service if it has one. */
 export const seesCheck = (rights: Rights, row: Pick<HealthCheck, "Node" | "ServiceName">): boolean =>
   seesNode(rights, row.Node) && (row.ServiceName === "" || seesService(rights, row.ServiceName));
 

@@ -250,7 +250,7 @@ export function visibleOfService<T extends ServiceInstance>(
 }
 
 /**
- * The `wide` of those endpoints. Only a filter expression makes them slow. Without one, the askers who may see
+ * The `wide` of those endpoints. Only a filter expression makes them slow. Without one, the tokens that may see
  * the whole answer share it.
  */
 export function filteredInSteps<A extends ServiceArgs, T extends ServiceInstance>(

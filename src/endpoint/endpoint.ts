@@ -1,6 +1,6 @@
 // The meaning of a request, however it arrived. A query reads the store, a command becomes one entry of the log, and an
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
-import type { Asker, Need, Rights } from "../acl/rights.ts";
+import type { TokenSecret, Need, Rights } from "../acl/rights.ts";
 import type { Author, Command, CommandResult, WriteId } from "../state/command.ts";
 import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
@@ -30,11 +30,11 @@ export interface Guarded<A, R, S> {
    * rows that have changed (rpc/row-versions.ts).
    */
   readonly recordOf?: (row: never) => object;
-  /** The permissions that the asker must have, all of them. See also `noToken` and `anyToken`. */
+  /** The permissions that the token must have, all of them. See also `noToken` and `anyToken`. */
   needs(args: A, subject: S): readonly Need[];
-  /** The part of a result that the asker may see. Returns `value` itself if nothing is hidden. */
+  /** The part of a result that the token may see. Returns `value` itself if nothing is hidden. */
   visible?(value: R, rights: Rights, args: A, subject: S): R;
-  /** The result for an asker that lacks a permission. By default the request fails with `permission-denied`. */
+  /** The result for a token that lacks a permission. By default the request fails with `permission-denied`. */
   denied?(rights: Rights, args: A, subject: S): R;
 }
 
@@ -57,17 +57,17 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   /** Marks an endpoint that exists only while ACLs are on. */
   readonly acl?: AclPlacement<A>;
   visible(value: R, rights: Rights, args: A, state: StateStore): R;
-  /** Whether to tell the asker that results were left out. Defaults to true if `visible` returned a copy. */
+  /** Whether to tell the client that results were left out. Defaults to true if `visible` returned a copy. */
   isFiltered?(shown: R, whole: R): boolean;
   /**
    * For some rights, `visible` reads more of the store than `run` does, or needs less. This then returns an endpoint
    * that shows them the same, but also depends on the extra topics, or saves the work.
    */
   sourceFor?(rights: Rights): QueryEndpoint<A, R>;
-  /** The prefixes under which it scans keys. On storage, it then scans only what the asker may read. */
+  /** The prefixes under which it scans keys. On storage, it then scans only what the token may read. */
   keyPrefixes?(args: A): readonly string[];
-  /** A token from the store whose rights apply instead of the asker's, or "". Never take it from the arguments. */
-  storedToken?(args: A, state: StateStore): Asker;
+  /** A token from the store whose rights apply instead of the request's, or "". Never take it from the arguments. */
+  storedToken?(args: A, state: StateStore): TokenSecret;
   /** Runs on one consistent view. @throws OperationalError for invalid arguments. */
   run(state: StateStore, args: A): Read<R>;
   /** Takes the place of `run` and `visible` if there are many rows. A query that grows with the store needs it. */
@@ -97,7 +97,7 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
     applies(args: A): boolean;
     /** Work that refuses too large a result, before anything is written. Null if the result is small. */
     check(state: StateStore, args: A, rights: Rights): Work<unknown> | null;
-    /** Builds what the asker gets. The command has been applied by now, so this must not refuse it. */
+    /** Builds what the client gets. The command has been applied by now, so this must not refuse it. */
     complete(result: R, rights: Rights): Work<R>;
   };
   /** The command changes nothing, so any server may answer a `stale` request for it. */
@@ -126,10 +126,10 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
     context: PrepareContext,
     args: A,
     request?: {
-      readonly asker: Asker;
+      readonly token: TokenSecret;
       readonly write: WriteId | null;
       readonly by?: Author | undefined;
-      /** The accessor ID of the asker. Empty without ACLs. */
+      /** The accessor ID of the token. Empty without ACLs. */
       readonly accessor?: string;
     },
   ): Prepared<R>;

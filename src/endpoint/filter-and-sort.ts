@@ -53,7 +53,7 @@ export interface RowKind<T> {
   nodeOf(row: T): Node | null;
 }
 
-/** Like `narrowed`, in steps, and only for the rows that the asker may see. */
+/** Like `narrowed`, in steps, and only for the rows that the token may see. */
 export function shownAndNarrowed<T extends { Node: string }>(
   state: StateStore,
   rows: Iterable<T>,

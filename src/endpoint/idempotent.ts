@@ -95,8 +95,8 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
 }
 
 /** Whose share of the table a write takes. Without ACLs, apps may still send tokens of their own. */
-function ownerOf({ accessor = "", asker = "" }: { accessor?: string; asker?: string } = {}): string {
-  return accessor !== "" || asker === "" ? accessor : hex(sha256(utf8(asker)).subarray(0, 4));
+function ownerOf({ accessor = "", token = "" }: { accessor?: string; token?: string } = {}): string {
+  return accessor !== "" || token === "" ? accessor : hex(sha256(utf8(token)).subarray(0, 4));
 }
 
 /** The write that a call repeats. @throws OperationalError if it has no valid key. */

@@ -19,17 +19,17 @@ export function queryNeeds(query: Named | null, access: Access): Need[] {
 export const storedNeeds = (state: StateStore, id: string, access: Access): Need[] =>
   queryNeeds(state.query(id).value, access);
 
-/** True if a list shows the query to the asker. */
+/** True if a list shows the query to the token. */
 export const isListed = (query: PreparedQuery, rights: Rights): boolean =>
   rights.allows("acl", "", "write") || (hasName(query) && rights.allows("query", query.Name, "read"));
 
-/** Hides the query's token from an asker that may not read secrets. */
+/** Hides the query's token from a client that may not read secrets. */
 export const redacted = (query: PreparedQuery, rights: Rights): PreparedQuery =>
   query.Token === "" || rights.allows("acl", "", "write") ? query : { ...query, Token: "<hidden>" };
 
 /**
  * Hides the session and token from anyone who executes the query. Rights are ignored here, because they may come from
- * the query's own token instead of the asker's.
+ * the query's own token instead of the request's.
  */
 export const withoutSecrets = (query: PreparedQuery): PreparedQuery =>
   withFields(query, { Session: "", Token: query.Token === "" ? "" : "<hidden>" });

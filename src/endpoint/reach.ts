@@ -1,4 +1,4 @@
-// How much of the store an asker's rights reach. On storage every row that is read is billed, so this is settled before
+// How much of the store a token's rights reach. On storage every row that is read is billed, so this is settled before
 // the work. It only saves work: `needs` and `visible` still decide every request.
 import { RESOURCES } from "../acl/policy.ts";
 import { type Resource, type Rights, toRead } from "../acl/rights.ts";

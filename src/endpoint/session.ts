@@ -32,7 +32,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   replay: createdId,
   needs: creationNeeds,
   denied(rights, draft, state) {
-    // The usual error message would name a server that the asker is not allowed to see.
+    // The usual error message would name a server that the token is not allowed to see.
     if (draft.Node === "") throw new OperationalError("permission-denied", "Permission denied");
     throw rights.refusal(creationNeeds(draft, state).find((need) => !rights.meets(need))!);
   },

@@ -1,4 +1,4 @@
-// The permissions and limits of transactions. Results that the asker may not read are left out. If any other operation
+// The permissions and limits of transactions. Results that the token may not read are left out. If any other operation
 // is refused, nothing is done and each refused operation gets an error.
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { StateStore } from "../state/store.ts";
@@ -56,7 +56,7 @@ function operationNeeds(operation: TxnOperation, all: readonly TxnOperation[], s
   return [verb === "delete-tree" ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)];
 }
 
-/** True if the asker may read the result. A tree is filtered when it is read. */
+/** True if the token may read the result. A tree is filtered when it is read. */
 export function seesResult(rights: Rights, result: TxnResult): boolean {
   if ("Tree" in result) return true;
   if ("KV" in result) return seesKey(rights, result.KV.Key);

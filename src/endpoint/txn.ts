@@ -186,7 +186,7 @@ function* asFiltered<R>(work: Work<Shown<R>>): Work<Shown<R>> {
   return { value: (yield* work).value, isFiltered: true };
 }
 
-/** Leaves out the catalog, for an asker whose reads of it `visible` would skip anyway. */
+/** Leaves out the catalog, for a token whose reads of it `visible` would skip anyway. */
 const txnReadOfKeys: QueryEndpoint<TxnOperation[], TxnOutcome> = {
   ...txnRead,
   run: (state, operations) =>

@@ -5,16 +5,16 @@ import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { filtered, finish, type Work } from "../util/interruptible-work.ts";
 
-/** An answer as one asker sees it. */
+/** An answer as one token sees it. */
 export interface Shown<R> {
   readonly value: R;
-  /** Something was left out because the asker may not see it. */
+  /** Something was left out because the token may not see it. */
   readonly isFiltered: boolean;
 }
 
 /** The `wide` of a query endpoint. */
 export interface WideRead<A, R> {
-  /** `read` ignores the rights, so all askers who meet the needs share one answer. */
+  /** `read` ignores the rights, so all tokens that meet the needs share one answer. */
   readonly isSameForAll?: true;
   /** About how many rows the query has to visit. It may stop counting at `max`. */
   rows(state: StateStore, args: A, max: number, rights: Rights): number;

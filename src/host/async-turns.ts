@@ -14,7 +14,7 @@ export const STEP_BYTES: number = 64 * 1024;
 /** Call it after each step, with the bytes that the step handled. It resolves when the next step may run. */
 export type Pace = (bytes: number) => Promise<void> | void;
 
-/** Paces one piece of work. All such work shares the turns of one asker, so ten snapshots delay others like one. */
+/** Paces one piece of work. All such work shares the turns of one token, so ten snapshots delay others like one. */
 export function pacer(timers: Timers): Pace {
   let spentBytes = 0;
   let endMs = timers.now + TURN_MS;
@@ -45,6 +45,6 @@ export function ownTurn(timers: Timers): Promise<void> {
       resolve();
       yield turns.rowsMax;
     }
-    timers.afterArrivals(() => void turns.run(whole(), { asker: "\0paced" }));
+    timers.afterArrivals(() => void turns.run(whole(), { token: "\0paced" }));
   });
 }

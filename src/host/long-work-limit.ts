@@ -1,8 +1,8 @@
 // Bounds the long work of one kind that an agent does at once. Requests that share their work share one place, so any
-// number of them counts as one. Those that must wait start in rotation between askers.
+// number of them counts as one. Those that must wait start in rotation between tokens.
 import { OperationalError } from "../types/error.ts";
 
-/** A limit for all askers together, and one for each. */
+/** A limit for all tokens together, and one for each. */
 type Limit = readonly [all: number, each: number];
 
 /** The limits of one kind of work. */
@@ -17,7 +17,7 @@ export interface PlaceLimits {
 
 /** One request that needs a place. */
 export interface Taker {
-  readonly asker: string;
+  readonly token: string;
   /** How many places its work counts as in `held`. The default is 1. */
   readonly size?: number;
   start?(): void;
@@ -26,7 +26,7 @@ export interface Taker {
 }
 
 interface Place {
-  readonly asker: string;
+  readonly token: string;
   readonly size: number;
   readonly takers: Set<Taker>;
   isRunning: boolean;
@@ -48,15 +48,15 @@ export class WorkPlaces {
    * @throws OperationalError `rate-limited`
    */
   take(work: unknown, taker: Taker): () => void {
-    const { asker, size = 1 } = taker;
+    const { token, size = 1 } = taker;
     let place = this.#places.get(work);
     if (place === undefined) {
-      if (this.isFull(asker)) {
+      if (this.isFull(token)) {
         for (const [other, { takers }] of this.#places)
           for (const each of takers) if (each.givesUp?.() === true) this.#leave(other, each);
-        if (this.isFull(asker)) throw new OperationalError("rate-limited", this.#limits.refusal);
+        if (this.isFull(token)) throw new OperationalError("rate-limited", this.#limits.refusal);
       }
-      place = { asker, size, takers: new Set(), isRunning: this.#mayRun(asker) };
+      place = { token, size, takers: new Set(), isRunning: this.#mayRun(token) };
       this.#places.set(work, place);
     }
     place.takers.add(taker);
@@ -64,20 +64,20 @@ export class WorkPlaces {
     return () => this.#leave(work, taker);
   }
 
-  /** Whether new work of this asker would be refused. */
-  isFull(asker: string): boolean {
-    return this.#reaches(this.#limits.held, asker, ({ size }) => size);
+  /** Whether new work of this token would be refused. */
+  isFull(token: string): boolean {
+    return this.#reaches(this.#limits.held, token, ({ size }) => size);
   }
 
-  #mayRun(asker: string): boolean {
-    return !this.#reaches(this.#limits.running, asker, ({ isRunning }) => Number(isRunning));
+  #mayRun(token: string): boolean {
+    return !this.#reaches(this.#limits.running, token, ({ isRunning }) => Number(isRunning));
   }
 
-  #reaches([all, each]: Limit, asker: string, count: (place: Place) => number): boolean {
+  #reaches([all, each]: Limit, token: string, count: (place: Place) => number): boolean {
     if (all === Infinity) return false;
     for (const place of this.#places.values()) {
       all -= count(place);
-      if (place.asker === asker) each -= count(place);
+      if (place.token === token) each -= count(place);
       if (all <= 0 || each <= 0) return true;
     }
     return false;
@@ -89,18 +89,18 @@ export class WorkPlaces {
     if (left?.takers.delete(taker) !== true || left.takers.size > 0) return;
     places.delete(work);
     if (!left.isRunning) return;
-    // The asker that had its turn goes to the back.
+    // The token that had its turn goes to the back.
     for (const [other, place] of Array.from(places))
-      if (place.asker === left.asker && places.delete(other)) places.set(other, place);
+      if (place.token === left.token && places.delete(other)) places.set(other, place);
     const refused = new Set<string>();
     for (const place of places.values()) {
-      if (place.isRunning || refused.has(place.asker)) continue;
-      if (this.#mayRun(place.asker)) {
+      if (place.isRunning || refused.has(place.token)) continue;
+      if (this.#mayRun(place.token)) {
         place.isRunning = true;
         for (const each of Array.from(place.takers)) each.start?.();
         return;
       }
-      refused.add(place.asker);
+      refused.add(place.token);
     }
   }
 }

@@ -1,4 +1,4 @@
-// Runs long work in short turns of the event loop. Raft, gossip and other requests run between two turns. Askers get
+// Runs long work in short turns of the event loop. Raft, gossip and other requests run between two turns. Tokens get
 // turns in rotation, so one with many long requests delays another no more than one with a single request.
 import type { Work } from "../util/interruptible-work.ts";
 import { WorkPlaces } from "./long-work-limit.ts";
@@ -18,7 +18,7 @@ export const PLACE_KIB = 512;
 
 /** Whose work it is, and how to learn that nobody waits for it any more. */
 export interface Owner {
-  readonly asker: string;
+  readonly token: string;
   /** The route or the endpoint, for the log. */
   readonly name?: string;
   /** Registers a function to call when the client is gone. Returns a function that removes it. */
@@ -65,7 +65,7 @@ export class TurnScheduler {
   /** Called when one request has held the thread for too long. */
   onSlow: ((name: string, tookMs: number) => void) | null = null;
   readonly #timers: TurnTimers;
-  /** The first asker's first job runs next. */
+  /** The first token's first job runs next. */
   readonly #jobs = new Map<string, Set<Job>>();
   #isDue = false;
   #isTiming = false;
@@ -90,11 +90,11 @@ export class TurnScheduler {
   }
 
   /** Does the work, starting in the next turn. If the client goes away, the work stops and nothing is settled. */
-  run<T>(work: Work<T>, { asker, name = "", onGone }: Owner): Promise<T> {
+  run<T>(work: Work<T>, { token, name = "", onGone }: Owner): Promise<T> {
     return new Promise((resolve, reject) => {
       const job: Job = { work, name, resolve, reject };
-      this.#add(asker, job);
-      job.ended = onGone?.(() => this.#remove(asker, job));
+      this.#add(token, job);
+      job.ended = onGone?.(() => this.#remove(token, job));
       this.#schedule();
     });
   }
@@ -105,16 +105,16 @@ export class TurnScheduler {
    * @throws OperationalError `rate-limited`
    */
   runIn<T>(places: WorkPlaces, shared: object, work: Work<T>, owner: Owner): Promise<T> {
-    const { asker, name = "", onGone } = owner;
+    const { token, name = "", onGone } = owner;
     return new Promise((resolve, reject) => {
       const job: Job = { work, name, resolve, reject };
       const start = (): void => {
-        this.#add(asker, job);
+        this.#add(token, job);
         this.#schedule();
       };
-      const leave = places.take(shared, { asker, start });
+      const leave = places.take(shared, { token, start });
       const forget = onGone?.(() => {
-        this.#remove(asker, job);
+        this.#remove(token, job);
         leave();
       });
       job.ended = () => {
@@ -138,15 +138,15 @@ export class TurnScheduler {
     }
   }
 
-  #add(asker: string, job: Job): void {
-    const jobs = this.#jobs.get(asker) ?? new Set();
-    this.#jobs.delete(asker);
-    this.#jobs.set(asker, jobs.add(job));
+  #add(token: string, job: Job): void {
+    const jobs = this.#jobs.get(token) ?? new Set();
+    this.#jobs.delete(token);
+    this.#jobs.set(token, jobs.add(job));
   }
 
-  #remove(asker: string, job: Job): void {
-    const jobs = this.#jobs.get(asker);
-    if (jobs?.delete(job) === true && jobs.size === 0) this.#jobs.delete(asker);
+  #remove(token: string, job: Job): void {
+    const jobs = this.#jobs.get(token);
+    if (jobs?.delete(job) === true && jobs.size === 0) this.#jobs.delete(token);
   }
 
   #schedule(): void {
@@ -162,15 +162,15 @@ export class TurnScheduler {
   #turn(): void {
     const budget = { rows: this.rowsMax, endMs: this.#timers.now + TURN_MS };
     while (budget.rows > 0 && this.#jobs.size > 0) {
-      const [asker, jobs] = this.#jobs.entries().next().value!;
+      const [token, jobs] = this.#jobs.entries().next().value!;
       const job = jobs.values().next().value!;
       const isOver = this.timed(job.name, () => this.#advance(job, budget));
-      // Both the job and its asker go to the back.
-      this.#jobs.delete(asker);
+      // Both the job and its token go to the back.
+      this.#jobs.delete(token);
       jobs.delete(job);
       if (!isOver) jobs.add(job);
-      if (jobs.size > 0) this.#jobs.set(asker, jobs);
-      // This comes last, because it may start another job of the asker.
+      if (jobs.size > 0) this.#jobs.set(token, jobs);
+      // This comes last, because it may start another job of the token.
       if (isOver) job.ended?.();
     }
   }

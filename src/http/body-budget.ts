@@ -51,7 +51,7 @@ export class HttpCaller implements Caller {
 }
 
 /** Who sends a request, and where to. */
-export interface Sender extends Pick<Origin, "asker" | "datacenter"> {
+export interface Sender extends Pick<Origin, "token" | "datacenter"> {
   readonly caller: HttpCaller;
 }
 
@@ -128,7 +128,7 @@ export class RequestBodies implements HeaderRoom {
     const path = pathOf(sender.caller.request.target);
     for (const upload of this.#delayed) {
       if (upload.ticket.sinceMs > arrivedMs) return;
-      if (upload.asker !== sender.asker || upload.datacenter !== sender.datacenter) continue;
+      if (upload.token !== sender.token || upload.datacenter !== sender.datacenter) continue;
       const earlier = pathOf(upload.caller.request.target);
       if (isPrefix ? earlier.startsWith(path) : earlier === path) upload.caller.isOutOfOrder = true;
     }
@@ -200,10 +200,10 @@ export class RequestBodies implements HeaderRoom {
     return isHere ? read() : upload.body.promise;
   }
 
-  #begin({ caller, asker, datacenter }: Sender, bytes: number, read: () => Promise<Uint8Array>): Upload {
+  #begin({ caller, token, datacenter }: Sender, bytes: number, read: () => Promise<Uint8Array>): Upload {
     const upload = {
       caller,
-      asker,
+      token,
       datacenter,
       bytes,
       read,

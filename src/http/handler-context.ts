@@ -1,6 +1,6 @@
 // The context that a route handler receives: the request, and helpers to decode it, run it and reply. Handlers throw
 // `OperationalError`, which `app.ts` turns into a reply.
-import type { Asker } from "../acl/rights.ts";
+import type { TokenSecret } from "../acl/rights.ts";
 import { isSameSecret } from "../agent/acl/secret-cache.ts";
 import type { Agent } from "../agent/agent.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
@@ -73,7 +73,7 @@ const FILTERED: readonly string[] = ["X-Consul-Results-Filtered-By-Acls", "true"
 export class Context implements Origin {
   readonly agent: HandlerAgent;
   /** The request's token, or else the agent's default token. */
-  readonly asker: Asker;
+  readonly token: TokenSecret;
   readonly request: HttpRequest;
   readonly caller: HttpCaller;
   readonly query: QueryString;
@@ -102,7 +102,7 @@ export class Context implements Origin {
     this.agent = agent;
     this.target = agent.route;
     this.#tokens = agent.tokens;
-    this.asker = tokenOf(request, query) || agent.tokens.default;
+    this.token = tokenOf(request, query) || agent.tokens.default;
     this.request = request;
     this.caller = caller;
     this.query = query;
@@ -189,10 +189,10 @@ export class Context implements Origin {
   }
 
   #inTurns<T>(work: Work<T>): T | Promise<T> {
-    const { request, asker } = this;
+    const { request, token } = this;
     const turns = turnsOf(this.agent.timers);
     const onGone = request.onGone.bind(request);
-    return failsIfGone(turns.runIn(turns.requests, work, work, { asker, name: "a body", onGone }), onGone);
+    return failsIfGone(turns.runIn(turns.requests, work, work, { token, name: "a body", onGone }), onGone);
   }
 
   /** A JSON reply that is not a read of replicated state. */
@@ -252,7 +252,7 @@ export class Context implements Origin {
     return this.agent.route.act(newRequest(endpoint, args, this, read));
   }
 
-  /** For streams: calls `refused` once the asker may no longer run the action. Returns an unsubscribe function. */
+  /** For streams: calls `refused` once the token may no longer run the action. Returns an unsubscribe function. */
   follow<A, R>(endpoint: ActionEndpoint<A, R>, args: A, refused: () => void): () => void {
     return this.agent.route.follow(newRequest(endpoint, args, this), refused);
   }
@@ -264,8 +264,8 @@ export class Context implements Origin {
 
   /** The headers that say whether ACLs filtered a result. Anonymous and recovery tokens do not get them. */
   filterHeaders({ isFiltered }: { readonly isFiltered?: boolean }): readonly string[] {
-    if (isFiltered !== true || this.asker === "" || this.asker === "anonymous") return [];
-    return isSameSecret(this.asker, this.#tokens.recovery) ? [] : FILTERED;
+    if (isFiltered !== true || this.token === "" || this.token === "anonymous") return [];
+    return isSameSecret(this.token, this.#tokens.recovery) ? [] : FILTERED;
   }
 
   /** Runs a command. */
@@ -290,9 +290,9 @@ export class Context implements Origin {
     return this.idempotency?.run(send, endpoint, args, this.#body, 0) ?? send(endpoint, args);
   }
 
-  /** The origin of a request by the same asker to another datacenter. */
+  /** The origin of a request by the same token to another datacenter. */
   originIn(datacenter: string): Origin {
-    return { asker: this.asker, datacenter, source: this.request, caller: this.caller };
+    return { token: this.token, datacenter, source: this.request, caller: this.caller };
   }
 
   /** True if the request has `?cached` and `http_config.use_cache` is on. */

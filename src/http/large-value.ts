@@ -103,14 +103,14 @@ export function* jsonTexts(given: unknown, line = ""): Generator<Text> {
 
 /** A JSON reply that is encoded as fast as its reader takes it. */
 export function inParts(
-  { agent, asker, query, request, pretty }: ListRequest & { readonly pretty: boolean },
+  { agent, token, query, request, pretty }: ListRequest & { readonly pretty: boolean },
   value: unknown,
   headers: readonly string[],
   status = 200,
 ): Reply {
   async function* pieces(): AsyncGenerator<Uint8Array> {
     for (const parts = jsonTexts(value, pretty ? "\n" : ""); ;) {
-      const piece = await turnsOf(agent.timers).run(nextPiece(parts), { asker, name: "encoding a large value" });
+      const piece = await turnsOf(agent.timers).run(nextPiece(parts), { token, name: "encoding a large value" });
       if (piece.length === 0) break;
       yield piece;
     }

@@ -36,7 +36,7 @@ type Bytes = Uint8Array<ArrayBuffer>;
 
 /** What the encoding of a list needs to know about its request. */
 export interface ListRequest {
-  readonly asker: string;
+  readonly token: string;
   readonly request: HttpRequest;
   readonly query: QueryString;
   readonly agent: { readonly timers: Timers };
@@ -132,10 +132,10 @@ export class LongList {
       encode: (_value, headers) => ({ ...this.#encode(0, 1, headers), body }),
     });
     if (work.isDone) return ready(work.value);
-    const { asker, request } = this.#asked;
+    const { token, request } = this.#asked;
     const turns = this.#turns;
     return turns
-      .runIn(turns.bodies, work, delivered(work), { asker, name: NAME, onGone: (gone) => request.onGone(gone) })
+      .runIn(turns.bodies, work, delivered(work), { token, name: NAME, onGone: (gone) => request.onGone(gone) })
       .then(ready);
   }
 
@@ -170,11 +170,11 @@ export class LongList {
   }
 
   #place(answer: unknown): () => void {
-    const { asker, agent } = this.#asked;
+    const { token, agent } = this.#asked;
     this.#takenAtMs = agent.timers.now;
     try {
       return this.#turns.streams.take(answer, {
-        asker,
+        token,
         size: this.#size,
         givesUp: () => {
           if (agent.timers.now - this.#takenAtMs < STALLED_MS) return false;
@@ -190,10 +190,10 @@ export class LongList {
   }
 
   async *#pieces(): AsyncGenerator<Uint8Array> {
-    const { asker, agent, query } = this.#asked;
+    const { token, agent, query } = this.#asked;
     for (let texts = this.#texts(); ;) {
       this.#takenAtMs = agent.timers.now;
-      const piece = await this.#turns.run(nextPiece(texts), { asker, name: NAME });
+      const piece = await this.#turns.run(nextPiece(texts), { token, name: NAME });
       // The reply must break off. With a proper end, it would look like the whole list.
       if (this.#rows.length === 0) throw new OperationalError("timeout", "the reader of a long list has stalled");
       if (piece.length > 0) yield piece;

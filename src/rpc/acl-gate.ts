@@ -1,7 +1,7 @@
 // The one place where requests are authorized. The agent that runs an endpoint first checks the declared permissions
-// against the asker's rights, and afterwards filters the result. An agent that forwards a request does not add its own
+// against the token's rights, and afterwards filters the result. An agent that forwards a request does not add its own
 // rights to it.
-import { ALL_RIGHTS, type Asker, type Need, type Rights } from "../acl/rights.ts";
+import { ALL_RIGHTS, type TokenSecret, type Need, type Rights } from "../acl/rights.ts";
 import { seesTree } from "../endpoint/acl-filter.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import { isOutOfReach, reachOf } from "../endpoint/reach.ts";
@@ -24,16 +24,16 @@ export type RightsUse = "decision" | "linearizable" | "cached";
 export interface RightsResolver {
   /** This server's store while it has no tokens, and its leader may run without ACLs. Otherwise null. */
   readonly storeWithoutAcls: StateStore | null;
-  /** Fetches the asker's rights from another agent if necessary. Null if `rightsOf` can answer now. */
-  load(asker: Asker, use: RightsUse): Promise<void> | null;
+  /** Fetches the token's rights from another agent if necessary. Null if `rightsOf` can answer now. */
+  load(token: TokenSecret, use: RightsUse): Promise<void> | null;
   /** Returns the same object while it is current. @throws OperationalError `permission-denied` for an invalid token. */
-  rightsOf(asker: Asker): Rights;
+  rightsOf(token: TokenSecret): Rights;
   /** False for rights that stand for a token which cannot be checked yet. Every decision with them throws. */
   isKnown?(rights: Rights): boolean;
   /** True for a token that this server's store has as a local one. */
-  isLocal?(asker: Asker): boolean;
-  /** The asker's rights if they are cached and current, or else null. */
-  peek(asker: Asker): Rights | null;
+  isLocal?(token: TokenSecret): boolean;
+  /** The token's rights if they are cached and current, or else null. */
+  peek(token: TokenSecret): Rights | null;
   /** Calls `changed` once when these rights stop being current. Returns a function that cancels this. */
   watch(rights: Rights, changed: () => void): () => void;
   /** Invalidates all rights that came from the server's previous store. */
@@ -48,42 +48,42 @@ const WRITES_CATALOG = /^(?:catalog\.register|intention\.set|txn\.apply)(?:\.onc
 /** The authorization of one agent. */
 export class Gate {
   /** Set by a feature. Gives the token that goes to another datacenter in place of a local one. */
-  standInFor: (local: Asker, datacenter: string) => Asker = () => "";
+  standInFor: (local: TokenSecret, datacenter: string) => TokenSecret = () => "";
   readonly #resolver: RightsResolver | null;
   readonly #views = new WeakMap<SharedRead<unknown>, Views>();
 
-  /** @param resolver null while ACLs are off: every asker may then do everything. */
+  /** @param resolver null while ACLs are off: every token may then do everything. */
   constructor(resolver: RightsResolver | null) {
     this.#resolver = resolver;
   }
 
-  /** True if askers can have different rights. */
+  /** True if tokens can have different rights. */
   get isOn(): boolean {
     return this.#resolver !== null;
   }
 
-  /** The asker's rights, for finding its cached replies. Null if its token is invalid or not loaded. */
-  peek(asker: Asker): Rights | null {
-    return this.#resolver === null ? ALL_RIGHTS : this.#resolver.peek(asker);
+  /** The token's rights, for finding its cached replies. Null if it is invalid or not loaded. */
+  peek(token: TokenSecret): Rights | null {
+    return this.#resolver === null ? ALL_RIGHTS : this.#resolver.peek(token);
   }
 
   /** True for a token that must not leave this datacenter. */
-  isLocal(asker: Asker): boolean {
-    return asker !== "" && this.#resolver?.isLocal?.(asker) === true;
+  isLocal(token: TokenSecret): boolean {
+    return token !== "" && this.#resolver?.isLocal?.(token) === true;
   }
 
   /** Like `peek`, but loads the token. Null if it is not valid in this datacenter. Never rejects. */
-  identify(asker: Asker): Rights | null | Promise<Rights | null> {
+  identify(token: TokenSecret): Rights | null | Promise<Rights | null> {
     const resolver = this.#resolver;
     if (resolver === null) return ALL_RIGHTS;
     const loaded = (): Rights | null => {
-      const rights = resolver.rightsOf(asker);
+      const rights = resolver.rightsOf(token);
       return resolver.isKnown?.(rights) === false ? null : rights;
     };
     try {
       return (
         resolver
-          .load(asker, "cached")
+          .load(token, "cached")
           ?.then(loaded)
           .catch(() => null) ?? loaded()
       );
@@ -93,10 +93,10 @@ export class Gate {
   }
 
   /** Must settle before `read` or `run` is called for the request. Null if there is nothing to wait for. */
-  load({ endpoint, asker, read }: AnyRequest): Promise<void> | null {
+  load({ endpoint, token, read }: AnyRequest): Promise<void> | null {
     if (this.#resolver === null || endpoint.needs === noToken) return null;
     const isLinearizable = endpoint.kind !== "action" && read.consistency !== "stale";
-    return this.#resolver.load(asker, isLinearizable ? "linearizable" : "decision");
+    return this.#resolver.load(token, isLinearizable ? "linearizable" : "decision");
   }
 
   /** Must be called before anything reads from a server's new store. */
@@ -105,11 +105,11 @@ export class Gate {
   }
 
   /**
-   * Returns the request with the token that applies: the endpoint's stored token if it has one, or else the asker's.
+   * Returns the request with the token that applies: the endpoint's stored token if it has one, or else the request's.
    */
   effective<A, R>(request: QueryRequest<A, R>, state: StateStore): QueryRequest<A, R> {
-    const asker = this.#resolver === null ? "" : (request.endpoint.storedToken?.(request.args, state) ?? "");
-    return asker === "" ? request : { ...request, asker };
+    const token = this.#resolver === null ? "" : (request.endpoint.storedToken?.(request.args, state) ?? "");
+    return token === "" ? request : { ...request, token };
   }
 
   /**
@@ -126,7 +126,7 @@ export class Gate {
       return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights, fingerprint: rights.fingerprint };
     if (state !== store) {
       const none = this.#view(request, rights, state, apart(cache, "empty"));
-      return new AskerView(none, rights, { value: none.read.value, isFiltered: true });
+      return new FilteredView(none, rights, { value: none.read.value, isFiltered: true });
     }
     if (!isBilled || (endpoint.keyPrefixes?.(args) ?? []).every((prefix) => seesTree(rights, prefix)))
       return this.#view(request, rights, state, cache);
@@ -139,16 +139,16 @@ export class Gate {
     const { endpoint, args } = request;
     const wide = endpoint.wide === undefined ? null : (cache.wide?.(state, request, rights) ?? null);
     if (rights === ALL_RIGHTS) return wide ?? cache.run(state, endpoint, args);
-    if (wide !== null) return new AskerView(wide, rights, null);
+    if (wide !== null) return new FilteredView(wide, rights, null);
     const shared = cache.run(state, endpoint.sourceFor?.(rights) ?? endpoint, args);
     let views = this.#views.get(shared);
     if (views === undefined) this.#views.set(shared, (views = { byRights: new WeakMap(), copies: 0 }));
-    let view = views.byRights.get(rights) as AskerView<R> | undefined;
+    let view = views.byRights.get(rights) as FilteredView<R> | undefined;
     if (view === undefined) {
       const whole = shared.read.value;
       const shown = endpoint.visible(whole, rights, args, state);
       const copy = shown === whole ? null : { value: shown, isFiltered: endpoint.isFiltered?.(shown, whole) ?? true };
-      view = new AskerView(shared, rights, copy);
+      view = new FilteredView(shared, rights, copy);
       if (shown === whole || views.copies++ < FILTERED_COPIES_MAX) views.byRights.set(rights, view);
       else view.grew = undefined;
     }
@@ -156,7 +156,7 @@ export class Gate {
   }
 
   /**
-   * Decides an action without the agent's services and checks, if the asker has no right to any. Otherwise null.
+   * Decides an action without the agent's services and checks, if the token has no right to any. Otherwise null.
    * @throws OperationalError `permission-denied`
    */
   beforeLoad<A, R>(request: ActionRequest<A, R>, agent: unknown): { result: R } | null {
@@ -180,7 +180,7 @@ export class Gate {
 
   /**
    * Authorizes a command or an action, runs it and filters its result.
-   * @param mayWait the request is a read that can block, so the asker's rights may change before it ends.
+   * @param mayWait the request is a read that can block, so the token's rights may change before it ends.
    * @throws OperationalError `permission-denied`, or the endpoint's own.
    */
   run<A, R, S>(
@@ -196,13 +196,13 @@ export class Gate {
       !reachOf(rights).hasCatalog &&
       WRITES_CATALOG.test(request.endpoint.name)
     ) {
-      // What an empty store refuses to such an asker, every store refuses.
+      // What an empty store refuses to such a token, every store refuses.
       const early = decide(request, rights, (subject as StateStore).empty as S);
       if (early !== null) return early.result;
     }
     const denial = decide(request, rights, subject);
     if (denial !== null) return denial.result;
-    const { endpoint, args, asker } = request;
+    const { endpoint, args, token } = request;
     const filter = (value: R): R =>
       endpoint.visible === undefined ? value : endpoint.visible(value, rights, args, subject);
     const result = execute(rights);
@@ -214,7 +214,7 @@ export class Gate {
     });
     // Authorize again even if the rights are the same, because the required permissions may have changed.
     return waited.then(async (value) => {
-      await this.#resolver?.load(asker, "decision");
+      await this.#resolver?.load(token, "decision");
       return this.run(request, subject, () => value);
     });
   }
@@ -237,7 +237,7 @@ export class Gate {
 
   /**
    * Keeps authorizing a long-lived request, such as a stream. Returns a function that cancels this.
-   * @param refused called once if the asker loses a permission that the request needs.
+   * @param refused called once if the token loses a permission that the request needs.
    */
   follow<A, R, S>(request: GuardedRequest<A, R, S>, subject: S, refused: (error: unknown) => void): () => void {
     const resolver = this.#resolver;
@@ -246,9 +246,9 @@ export class Gate {
     let forget: (() => void) | undefined;
     const check = async (): Promise<void> => {
       try {
-        await resolver.load(request.asker, "cached");
+        await resolver.load(request.token, "cached");
         if (isOver) return;
-        const rights = resolver.rightsOf(request.asker);
+        const rights = resolver.rightsOf(request.token);
         const missing = missingNeed(request, rights, subject);
         if (missing !== undefined) throw rights.refusal(missing);
         forget = resolver.watch(rights, () => void check());
@@ -268,14 +268,14 @@ export class Gate {
     return rights === undefined ? undefined : this.#resolver?.watch(rights, changed);
   }
 
-  #rightsOf({ endpoint, asker }: GuardedRequest<unknown, unknown, unknown>): Rights {
-    return this.#resolver === null || endpoint.needs === noToken ? ALL_RIGHTS : this.#resolver.rightsOf(asker);
+  #rightsOf({ endpoint, token }: GuardedRequest<unknown, unknown, unknown>): Rights {
+    return this.#resolver === null || endpoint.needs === noToken ? ALL_RIGHTS : this.#resolver.rightsOf(token);
   }
 }
 
 type GuardedRequest<A, R, S> = RpcRequest<Guarded<A, R, S>, A>;
 
-/** Runs queries without regard to the asker. */
+/** Runs queries without regard to the token. */
 export interface QueryRunner {
   run<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): SharedRead<R>;
   /** Runs a query that has a `wide` for these rights. Null if the query is small enough for `run`. */
@@ -315,12 +315,12 @@ function decide<A, R, S>(request: GuardedRequest<A, R, S>, rights: Rights, subje
 }
 
 interface Views {
-  readonly byRights: WeakMap<Rights, AskerView<unknown>>;
+  readonly byRights: WeakMap<Rights, FilteredView<unknown>>;
   copies: number;
 }
 
-/** A cached answer as one asker sees it. Views that hide nothing share the same value and encodings. */
-class AskerView<R> implements SharedRead<R> {
+/** A cached answer as one token sees it. Views that hide nothing share the same value and encodings. */
+class FilteredView<R> implements SharedRead<R> {
   readonly read: Read<R>;
   readonly encodings: Map<string, unknown>;
   readonly rights: Rights;
@@ -330,7 +330,7 @@ class AskerView<R> implements SharedRead<R> {
   readonly #whole: SharedRead<R>;
   readonly #copy: Shown<R> | null;
 
-  /** @param copy null if the asker sees `whole` as it is. */
+  /** @param copy null if the token sees `whole` as it is. */
   constructor(whole: SharedRead<R>, rights: Rights, copy: Shown<R> | null) {
     this.#whole = whole;
     this.#copy = copy;

@@ -24,7 +24,7 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly readsStore?: true;
   /** Loads what `needs` and `run` use. It returns null if that is there. */
   load?(agent: S, args: A): Promise<unknown> | null;
-  /** The result for an asker without a right to any service or node. On storage, it saves the `load`. */
+  /** The result for a token without a right to any service or node. On storage, it saves the `load`. */
   readonly withoutCatalog?: R;
   /** Other datacenters cannot call it through a gateway. */
   readonly isClosedAtGateway?: true;
@@ -39,7 +39,7 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
     pack(value: R, agent: S): unknown;
     unpack(packed: unknown, from: Callee): R;
   };
-  /** @param request its asker must be passed on to every request that the action makes. */
+  /** @param request its token must be passed on to every request that the action makes. */
   run(agent: S, args: A, request: RpcRequest<unknown, A>): R | Promise<R>;
 }
 

@@ -11,7 +11,7 @@ import { copyBytes } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
 import { follow } from "./follow-query.ts";
 
-/** A cacheable query of one asker. */
+/** A cacheable query of one token. */
 export interface Question<R> {
   /** Identifies the question within a datacenter. */
   readonly key: string;
@@ -97,7 +97,7 @@ export class KeptAnswer<R> {
   #asked: { readonly answer: Promise<Answer<R>>; readonly atMs: number } | null = null;
   #isDropped = false;
   #pace: { readonly limit: FetchLimit; readonly bucket: TokenBucket } | null = null;
-  /** Why the servers refused the asker. Waiting requests fail with it. */
+  /** Why the servers refused the token. Waiting requests fail with it. */
   #refusal: unknown = null;
 
   /** @param canFollow whether a blocking query may keep the answer up to date. */

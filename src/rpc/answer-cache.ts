@@ -1,5 +1,5 @@
 // An agent's cache of answers from the servers, for reads that accept an older answer (`?cached`,
-// `dns_config.use_cache`). The servers filter each answer for its asker, so the cache key includes the asker.
+// `dns_config.use_cache`). The servers filter each answer for its token, so the cache key includes the token.
 import type { FetchLimit } from "../config/config-types.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "./answer.ts";
@@ -13,7 +13,7 @@ const ENTRIES_MAX = 2048;
 const WATCHED_SHARE = 3 / 4;
 /** The memory of an entry and its blocking query, without its key and answer. */
 const ENTRY_BYTES = 16 * 1024;
-/** Longer questions are not cached, because an asker without rights could fill the memory with them. */
+/** Longer questions are not cached, because a token without rights could fill the memory with them. */
 const KEY_CHARS_MAX = 16_000;
 
 /** Dependencies of `AnswerCache`. */

@@ -21,7 +21,7 @@ export interface QueryOptions {
   readonly index: number;
   /** Asks for Consul's index, and says what ends the wait. Without it, only what the query has read counts. */
   readonly asConsul?: WaitKind | undefined;
-  /** The `fingerprint` of the previous answer. The query does not block if the asker's rights have changed since. */
+  /** The `fingerprint` of the previous answer. The query does not block if the token's rights have changed since. */
   readonly fingerprint?: string | undefined;
   /** How long to block if nothing changes, before jitter. */
   readonly waitMs: number;
@@ -71,19 +71,19 @@ export interface Rest {
 /** The result of a query. Equal requests share it until the data changes. */
 export interface SharedRead<R> {
   readonly read: Read<R> & { readonly rest?: Rest };
-  /** True while it may be reused for the same request by the same asker. */
+  /** True while it may be reused for the same request by the same token. */
   readonly fresh: boolean;
   /** Its approximate size, in the units of `answerWeight`. The default is 1. */
   readonly weight?: number;
   /** Its encodings by form, such as `pretty`. Each is made once, on first use. */
   readonly encodings: Map<string, unknown>;
-  /** The store was restored, or the asker's rights changed, during the wait. The query ends whatever its index is. */
+  /** The store was restored, or the token's rights changed, during the wait. The query ends whatever its index is. */
   readonly replaced?: boolean;
   /** The rights that this agent filtered it for. */
   readonly rights?: Rights;
   /** Identifies the rights that it was filtered for, here or on another agent. */
   readonly fingerprint?: string | undefined;
-  /** Something was left out because the asker may not see it. */
+  /** Something was left out because the token may not see it. */
   readonly isFiltered?: boolean;
   /** Set for a wide read. Asking for the value or `isFiltered` before this work is done does all of it at once. */
   readonly work?: SharedWork<unknown> | undefined;

@@ -49,7 +49,7 @@ const ID_BYTES = 16;
 /** The agent that calls, and the token that it asks with. */
 export interface Reader {
   readonly agentId: string;
-  readonly asker: string;
+  readonly token: string;
 }
 
 interface OpenAnswer extends Reader {
@@ -122,7 +122,7 @@ export class OpenAnswers {
     if (!Array.isArray(args)) throw malformedCall();
     const [id, from, to] = args as [string, number, number];
     const answer = this.#open.get(id);
-    if (answer?.agentId !== reader.agentId || answer.asker !== reader.asker)
+    if (answer?.agentId !== reader.agentId || answer.token !== reader.token)
       throw new OperationalError("refused", "this answer is not open here: repeat the query");
     if (args.length === 1) {
       this.#close(id);

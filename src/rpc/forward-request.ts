@@ -61,7 +61,7 @@ export interface CallTarget extends Callee {
 export interface WireRequest {
   name: string;
   args: unknown;
-  /** The asker. Absent for the anonymous token. */
+  /** Absent for the anonymous token. */
   token?: string;
   datacenter?: string;
   /** The caller's cluster ID, within a datacenter. See which-cluster.ts. */
@@ -267,8 +267,8 @@ export const BATCH = "batch";
 export type BatchOutcome = { readonly value: unknown } | Uint8Array | null;
 
 /** Encodes a write for a batch. */
-export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest): Uint8Array =>
-  encode([endpoint.name, args, asker, write, source?.remoteAddress ?? null, source?.agentName ?? null]);
+export const batchItem = ({ endpoint, args, token, write, source }: AnyRequest): Uint8Array =>
+  encode([endpoint.name, args, token, write, source?.remoteAddress ?? null, source?.agentName ?? null]);
 
 /** Has the leader run several writes. @throws as `PeerClient.call`. */
 export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[]> {
@@ -308,10 +308,10 @@ export const isUnknownEndpoint = (error: unknown, name: string): boolean =>
 
 function onWire(
   { leaderOnly, onlyIf, timers }: CallTarget,
-  { endpoint, args, asker, datacenter, hops, caller }: AnyRequest,
+  { endpoint, args, token, datacenter, hops, caller }: AnyRequest,
 ): WireRequest {
   const call: WireRequest = { name: endpoint.name, args };
-  if (asker !== "") call.token = asker;
+  if (token !== "") call.token = token;
   if (caller?.deadlineMs !== undefined && timers !== undefined) call.leftMs = Math.ceil(caller.deadlineMs - timers.now);
   if (onlyIf !== undefined) call.onlyIf = onlyIf;
   if (leaderOnly) call.leaderOnly = true;

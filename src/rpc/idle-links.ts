@@ -37,13 +37,13 @@ export class IdleLinks {
     forward: (request: QueryRequest<A, R>) => Promise<Answer<R>>,
   ): Promise<Answer<R>> {
     const { topology, router, gate } = this.#options;
-    const { asker } = request;
+    const { token } = request;
     const datacenter = request.datacenter || topology.datacenter;
     if (!this.#isBilled(datacenter)) return forward(request);
-    const token = router !== null && gate.isLocal(asker) ? gate.standInFor(asker, datacenter) : asker;
+    const sent = router !== null && gate.isLocal(token) ? gate.standInFor(token, datacenter) : token;
     // The answer is kept for the query's renewals, which may need its value.
     const whole = { ...request, read: { ...request.read, onlyNews: false } };
-    return (this.#links.get(datacenter) ?? this.#add(datacenter)).read(whole, token, forward);
+    return (this.#links.get(datacenter) ?? this.#add(datacenter)).read(whole, sent, forward);
   }
 
   stop(): void {

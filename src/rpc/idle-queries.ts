@@ -78,7 +78,7 @@ export class IdleQueries {
 
   /**
    * Runs one slice of a blocking query.
-   * @param token the asker, as the other side knows it
+   * @param token as the other side knows it
    * @throws as `forward`.
    */
   async read<A, R>(
@@ -109,7 +109,7 @@ export class IdleQueries {
     const sentMs = timers.now;
     const answer = await forward(rest);
     const isIdle = timers.now - sentMs >= IDLE_AFTER_MS && isNoNews(answer, { read: { ...read, asConsul } });
-    if (isIdle) this.#keep(key, { ...request, asker: token, read: { ...read, asConsul } }, answer);
+    if (isIdle) this.#keep(key, { ...request, token, read: { ...read, asConsul } }, answer);
     return answer;
   }
 
@@ -136,7 +136,7 @@ export class IdleQueries {
     });
   }
 
-  #keep<A, R>(key: string, { endpoint, args, asker, read }: QueryRequest<A, R>, answer: Answer<R>): void {
+  #keep<A, R>(key: string, { endpoint, args, token, read }: QueryRequest<A, R>, answer: Answer<R>): void {
     const { timers } = this.#options;
     const { name, list } = endpoint;
     const { fingerprint, read: result } = answer.shared;
@@ -155,7 +155,7 @@ export class IdleQueries {
       ...(asConsul !== undefined && { asConsul }),
       ...(fingerprint !== undefined && { fingerprint }),
     };
-    const call = encode({ name, args, token: asker, options } satisfies WireRequest);
+    const call = encode({ name, args, token, options } satisfies WireRequest);
     const bytes = call.length + encode({ value: valueForm(name).pack(result.value) }).length;
     if (bytes > BYTES_MAX || !this.#makeRoom(bytes)) return;
     this.#bytes += bytes;

@@ -44,10 +44,10 @@ export class KnownLists {
   }
 
   /** Undefined if the query's answer always travels whole. */
-  baseFor<A, R>({ endpoint, args, asker, read }: QueryRequest<A, R>): ListBase | undefined {
+  baseFor<A, R>({ endpoint, args, token, read }: QueryRequest<A, R>): ListBase | undefined {
     const query = endpoint.recordOf === undefined || read.at !== undefined ? null : endpoint.key(args);
     if (query === null) return undefined;
-    const key = keyOf(asker, query);
+    const key = keyOf(token, query);
     const named = this.#lists.get(key)?.versions ?? NONE;
     return {
       versions: named,

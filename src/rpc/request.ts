@@ -1,6 +1,6 @@
 // A request as one value. HTTP, DNS, the agent's own work and calls from other agents all build one and give it to
 // `route.ts`, which carries it to its endpoint.
-import type { Asker } from "../acl/rights.ts";
+import type { TokenSecret } from "../acl/rights.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { WriteId } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
@@ -8,9 +8,9 @@ import type { ActionEndpoint } from "./action.ts";
 import type { Caller } from "./admission/caller.ts";
 import type { QueryOptions } from "./answer.ts";
 
-/** The asker and the target datacenter of a request. */
+/** The token and the target datacenter of a request. */
 export interface Origin {
-  readonly asker: Asker;
+  readonly token: TokenSecret;
   /** Empty for the agent's own datacenter. */
   readonly datacenter: string;
   /** Absent for the agent's own work. */
@@ -69,16 +69,16 @@ export const afterHold = <A, R>(request: QueryRequest<A, R>, heldMs: number): Qu
     : { ...request, read: { ...request.read, waitMs: Math.max(0, request.read.waitMs - heldMs) } };
 
 /** The origin of a request to the agent's own datacenter. */
-export const askedBy = (asker: Asker): Origin => ({ asker, datacenter: "" });
+export const askedBy = (token: TokenSecret): Origin => ({ token, datacenter: "" });
 
 /** Builds a request that starts at this agent. */
 export function newRequest<E, A>(
   endpoint: E,
   args: A,
-  { asker, datacenter, source, caller }: Origin,
+  { token, datacenter, source, caller }: Origin,
   read: QueryOptions = READ_NOW,
 ): RpcRequest<E, A> {
-  return { endpoint, args, asker, datacenter, source, caller, hops: 0, read, write: null };
+  return { endpoint, args, token, datacenter, source, caller, hops: 0, read, write: null };
 }
 
 /**

@@ -167,7 +167,7 @@ export class Route {
 
   // ------------------------------------------------------------------------------------------------------- queries
 
-  /** @throws OperationalError if no server answers, the asker is refused or the endpoint fails. */
+  /** @throws OperationalError if no server answers, the token is refused or the endpoint fails. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     return this.admission.run(request as AnyRequest, () => this.#admittedQuery(request));
   }
@@ -195,15 +195,15 @@ export class Route {
     request: Origin & Pick<AnyRequest, "read">,
     question: Omit<Question<R>, "datacenter">,
   ): Answer<R> | Promise<Answer<R>> {
-    const { asker, datacenter, read } = request;
+    const { token, datacenter, read } = request;
     const { cache: _cache, ...options } = read;
     this.admission.bypass(request);
     if (this.#server === null || this.#isRemote(request))
-      return andThen(this.#options.gate.identify(asker), (rights) => {
+      return andThen(this.#options.gate.identify(token), (rights) => {
         // The token may be local to another datacenter, so only the agent that answers can refuse it.
         if (rights === null) return question.ask(options);
-        // Another agent has filtered the answer, so it is valid only for this asker with these rights.
-        const key = keyOf(asker, rights.fingerprint, question.key);
+        // Another agent has filtered the answer, so it is valid only for this token with these rights.
+        const key = keyOf(token, rights.fingerprint, question.key);
         if (read.asConsul === undefined) return this.#cache.ask({ ...question, key, datacenter }, read);
         // All readers over HTTP share one entry, or one of them could get a lower index than it had.
         const ask: Question<R>["ask"] = (given) => question.ask({ ...given, asConsul: "held" });
@@ -331,7 +331,7 @@ export class Route {
     return this.#deliver(request, { isWrite, here, call: (target, sent) => callAction({ ...target, timers }, sent) });
   }
 
-  /** Calls `refused` once the asker may no longer run a local action. Returns a function that cancels this. */
+  /** Calls `refused` once the token may no longer run a local action. Returns a function that cancels this. */
   follow<A, R>(request: ActionRequest<A, R>, refused: () => void): () => void {
     return this.#options.gate.follow(request, this.#options.agent, refused);
   }
@@ -456,10 +456,10 @@ export class Route {
         `the request for datacenter '${datacenter}' was forwarded too often: a loop`,
       );
     // As in Consul, a local token stays here, and the request usually goes on as an anonymous one.
-    const asker = gate.isLocal(request.asker) ? gate.standInFor(request.asker, datacenter) : request.asker;
-    if (asker !== request.asker && ABOUT_ITS_TOKEN.test(request.endpoint.name)) throw aclNotFound();
+    const token = gate.isLocal(request.token) ? gate.standInFor(request.token, datacenter) : request.token;
+    if (token !== request.token && ABOUT_ITS_TOKEN.test(request.endpoint.name)) throw aclNotFound();
     const send = (peer: Peer): Promise<T> =>
-      call({ client, peer, leaderOnly: false, holdMs }, { ...request, asker, hops: hops + 1 });
+      call({ client, peer, leaderOnly: false, holdMs }, { ...request, token, hops: hops + 1 });
     const hasClient = request.source !== undefined;
     return await router.deliver(datacenter, { isWrite, hasClient, isBlocking: read.index > 0, holdMs, caller, send });
   }

@@ -1,4 +1,4 @@
-// Answers the requests that other agents forward to this server. Each call becomes a request with the caller's asker,
+// Answers the requests that other agents forward to this server. Each call becomes a request with the caller's token,
 // and is then routed like one of this agent's own.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { decode, encode } from "../codec/value.ts";
@@ -139,7 +139,7 @@ function answerPage(
   }
   return answers.page(args, {
     agentId: admits === undefined && typeof agent === "string" ? agent : from,
-    asker: token,
+    token,
   });
 }
 
@@ -195,9 +195,9 @@ function answerBatch(
 }
 
 /** Identifies what authorizes a call. An endpoint that needs no token has its credential in the arguments. */
-function callerOf({ gate }: CallServer, { endpoint, args, asker }: AnyRequest): string {
-  if (endpoint.needs === noToken) return digest([endpoint.name, asker, args ?? null]);
-  return gate.isOn ? digest([endpoint.name, asker]) : "";
+function callerOf({ gate }: CallServer, { endpoint, args, token }: AnyRequest): string {
+  if (endpoint.needs === noToken) return digest([endpoint.name, token, args ?? null]);
+  return gate.isOn ? digest([endpoint.name, token]) : "";
 }
 
 const digest = (value: unknown): string => encodeBase64(sha256(encode(value)).subarray(0, 12));
@@ -240,7 +240,7 @@ async function answerCall(
     return encode({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
   }
   const { pack } = valueForm(endpoint.name);
-  const reader = { agentId, asker: call.token ?? "" };
+  const reader = { agentId, token: call.token ?? "" };
   if (endpoint.kind === "command") {
     const run = (): unknown => drain.run(() => answerer.command(admitted() as CommandRequest<unknown, unknown>));
     if (call.local === true) return encode({ value: pack(await run()) });
@@ -298,7 +298,7 @@ function requestOf({ endpoints, admits, route }: CallServer, call: WireRequest, 
   if (onGone !== undefined && endpoint.kind === "action" && !endpoint.isWrite) source.onGone = onGone;
   const { leftMs } = call;
   const caller = typeof leftMs === "number" ? { deadlineMs: route.timers.now + leftMs, isAdmitted: true } : undefined;
-  const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, caller, hops, read, write };
+  const request = { endpoint, args, isReceived: true, token, datacenter, source, caller, hops, read, write };
   if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);
   return request;
 }

@@ -1,5 +1,5 @@
 // A follower collects the writes from one turn of the event loop and forwards them to its leader in one call. Each
-// write keeps its own ID, asker and result.
+// write keeps its own ID, token and result.
 import { mayBatch } from "../endpoint/endpoint.ts";
 import {
   batchItem,

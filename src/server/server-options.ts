@@ -1,5 +1,5 @@
 // The options of a server.
-import type { Asker } from "../acl/rights.ts";
+import type { TokenSecret } from "../acl/rights.ts";
 import type { AclConfig } from "../config/config-types.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
@@ -53,7 +53,7 @@ export interface ServerOptions extends ServerSettings {
   /** Authorizes requests. */
   gate: Gate;
   /** The token with which this server reads from other datacenters. */
-  replicationToken(to?: string): Asker;
+  replicationToken(to?: string): TokenSecret;
   /** The member of the LAN pool that has a server's id, or null. */
   member(id: string): ServerMember | null;
   /** The other live servers of the LAN pool, whether the group has them or not. */

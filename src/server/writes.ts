@@ -79,11 +79,11 @@ export class Writes {
   }
 
   /**
-   * Like `run`, for an asker. A large result is checked in turns before the command, and built in turns after it.
+   * Like `run`, for a token. A large result is checked in turns before the command, and built in turns after it.
    * @param again repeats the request, because the leader or the rights may have changed during the check.
    */
   runFor<A, R>(request: CommandRequest<A, R>, rights: Rights, again: () => R | Promise<R>): R | Promise<R> {
-    const { endpoint, args, asker, write } = request;
+    const { endpoint, args, token, write } = request;
     const { wide, name } = endpoint;
     if (wide?.applies(args) !== true) return this.run(request, rights.accessorId);
     const { state } = this.#host.store;
@@ -93,18 +93,18 @@ export class Writes {
     const check = isPassed ? null : wide.check(state, args, rights);
     if (check === null)
       return andThen(this.run(request, rights.accessorId), (result) =>
-        soon(turns, wide.complete(result, rights), { asker, name }),
+        soon(turns, wide.complete(result, rights), { token, name }),
       );
     this.#checked.add(request);
-    return turns.runIn(turns.reads, check, check, { asker, name }).then(again);
+    return turns.runIn(turns.reads, check, check, { token, name }).then(again);
   }
 
   /** Runs a command on the leader. */
   run<A, R>(
-    request: Pick<CommandRequest<A, R>, "endpoint" | "args" | "write" | "asker" | "source">,
+    request: Pick<CommandRequest<A, R>, "endpoint" | "args" | "write" | "token" | "source">,
     accessor = "",
   ): R | Promise<R> {
-    const { endpoint, args, asker, write, source } = request;
+    const { endpoint, args, token, write, source } = request;
     const { platform, instruments, federation, store, nodeName } = this.#host;
     const sample = instruments.commands.get(endpoint.name) ?? null;
     const startedMs = platform.now();
@@ -113,7 +113,7 @@ export class Writes {
       store.recorder?.isOn === true
         ? [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName]
         : undefined;
-    const prepared = endpoint.prepare(this.#context, args, { asker, write, by, accessor });
+    const prepared = endpoint.prepare(this.#context, args, { token, write, by, accessor });
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);
       return prepared.answer;

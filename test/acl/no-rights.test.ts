@@ -156,8 +156,8 @@ async function callFaults(dc: FilledDatacenter, token: string, known: Map<string
   for (const { name, kind } of callableEndpoints.values())
     for (const local of [false, true]) {
       const args = known.has(name) ? known.get(name) : {};
-      const call = async (asker: string): Promise<string> => {
-        const reply = await dc.call({ name, args, local, token: asker }).then((value) => stringifyJson(value), failure);
+      const call = async (given: string): Promise<string> => {
+        const reply = await dc.call({ name, args, local, token: given }).then((value) => stringifyJson(value), failure);
         return name === "query.execute" ? instancesOf(reply) : reply;
       };
       const reply = await call(token);

@@ -1,4 +1,4 @@
-// Requests that a client agent sends on to another datacenter, by askers that may not see that datacenter's catalog.
+// Requests that a client agent sends on to another datacenter, by tokens that may not see that datacenter's catalog.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queryFailover } from "../../src/agent/serving/failover-call.ts";

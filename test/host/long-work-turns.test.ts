@@ -22,7 +22,7 @@ function setUp(rowsMax = 100) {
 
 test("long work yields to the event loop at its row limit, even if the clock stands still", async () => {
   const { turns, timers, done, work, turn } = setUp();
-  const result = turns.run(work("a", 250), { asker: "" });
+  const result = turns.run(work("a", 250), { token: "" });
   assert.deepEqual(done, {});
   turn();
   assert.deepEqual(done, { a: 100 });
@@ -33,15 +33,15 @@ test("long work yields to the event loop at its row limit, even if the clock sta
 
 test("long work yields to the event loop early if its rows are slow", () => {
   const { turns, done, work, turn } = setUp(10_000);
-  void turns.run(work("a", 10_000, 0.125), { asker: "" });
+  void turns.run(work("a", 10_000, 0.125), { token: "" });
   turn();
   assert.deepEqual(done, { a: 32 });
 });
 
 test("long work shares the event loop equally between callers, regardless of their request counts", () => {
   const { turns, done, work, turn } = setUp();
-  for (let each = 0; each < 8; each++) void turns.run(work("greedy", 10_000), { asker: "greedy" });
-  void turns.run(work("modest", 10_000), { asker: "modest" });
+  for (let each = 0; each < 8; each++) void turns.run(work("greedy", 10_000), { token: "greedy" });
+  void turns.run(work("modest", 10_000), { token: "modest" });
   turn(10);
   assert.deepEqual(done, { greedy: 500, modest: 500 });
 });
@@ -50,12 +50,12 @@ test("long work stops when its client disconnects, but shared work continues for
   const { turns, timers, done, work, turn } = setUp();
   const shared = new SharedWork(work("a", 250));
   let leave;
-  void turns.run(shared.join(), { asker: "", onGone: (gone) => ((leave = gone), () => {}) });
+  void turns.run(shared.join(), { token: "", onGone: (gone) => ((leave = gone), () => {}) });
   turn();
   leave();
   turn(5);
   assert.deepEqual([done, timers.due.length], [{ a: 100 }, 0]);
-  const result = turns.run(shared.join(), { asker: "" });
+  const result = turns.run(shared.join(), { token: "" });
   turn(2);
   assert.deepEqual([await result, done], ["a", { a: 250 }]);
 });
@@ -68,7 +68,7 @@ test("an error in shared work is delivered only to the callers that share the wo
       throw new Error("bad row");
     })(),
   );
-  const all = [shared.join(), shared.join(), work("a", 1)].map((each) => turns.run(each, { asker: "" }));
+  const all = [shared.join(), shared.join(), work("a", 1)].map((each) => turns.run(each, { token: "" }));
   turn();
   const outcomes = await Promise.allSettled(all);
   assert.deepEqual(

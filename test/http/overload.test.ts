@@ -25,7 +25,7 @@ const times = <T>(length: number, make: (at: number) => Promise<T>): Promise<T[]
 test("requests beyond the concurrency limit are queued and served fairly between callers", () => {
   const places = new WorkPlaces({ running: [1, 1], held: [4, 3], refusal: "full" });
   const started: string[] = [];
-  const take = (work: string) => places.take(work, { asker: work[0]!, start: () => started.push(work) });
+  const take = (work: string) => places.take(work, { token: work[0]!, start: () => started.push(work) });
   const a1 = take("a1");
   const a2 = take("a2");
   const a3 = take("a3");

@@ -9,7 +9,7 @@ import { WATCHER_BYTES } from "./client-memory.ts";
 import { indexOf, isEmptyList, sendAnswer, splitWaitIndex, withDeadline } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
-import { leaseOf, rightsOf, untilRightsExpire } from "./asker-rights.ts";
+import { leaseOf, rightsOf, untilRightsExpire } from "./token-rights.ts";
 import { untilListChanges } from "./unchanged-list.ts";
 
 /** The state of a query, stored in its socket's attachment. */

@@ -4,7 +4,7 @@ import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { reachOf } from "../../../src/endpoint/reach.ts";
 import { codeHeader } from "../../../src/types/error.ts";
-import { rightsOf } from "./asker-rights.ts";
+import { rightsOf } from "./token-rights.ts";
 import { WaitingLists } from "./waiting-lists.ts";
 
 const KIB = 1024;

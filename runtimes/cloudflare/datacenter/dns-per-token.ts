@@ -6,7 +6,7 @@ import { AgentTokens } from "../../../src/agent/agent-tokens.ts";
 import { codeHeader } from "../../../src/types/error.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
 import { answerDns, DNS_SERVICES_MAX } from "../dns-over-https.ts";
-import { rightsOf } from "./asker-rights.ts";
+import { rightsOf } from "./token-rights.ts";
 
 /** The DNS services of one agent, by token. */
 export class TokenDns {

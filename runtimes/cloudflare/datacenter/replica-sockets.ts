@@ -19,7 +19,7 @@ import { indexOf, isEmptyList, sendAnswer, splitWaitIndex, withDeadline } from "
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
-import { leaseOf, rightsOf, untilRightsExpire } from "./asker-rights.ts";
+import { leaseOf, rightsOf, untilRightsExpire } from "./token-rights.ts";
 
 /** The largest answer that a replica caches. */
 const ANSWER_BYTES_MAX = 1024 * 1024;

@@ -3,7 +3,7 @@ import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { REPLICA_PATH } from "../replica/replica-protocol.ts";
 import { hasExternalDatacenters } from "./agent-settings.ts";
-import { rightsOf } from "./asker-rights.ts";
+import { rightsOf } from "./token-rights.ts";
 import { tunnelsOf } from "./tunnel-sockets.ts";
 
 /**

@@ -70,15 +70,15 @@ function keptFor({ key }: WorkerInvitation, sql: SqlStorage): KeptClusters | und
   return row.key === key ? row.kept : undefined;
 }
 
-const hostOf = (agent: Agent, { primary, token: asker, key }: WorkerInvitation, sql: SqlStorage): ClustersHost => ({
+const hostOf = (agent: Agent, { primary, token, key }: WorkerInvitation, sql: SqlStorage): ClustersHost => ({
   isPrimary: (datacenter) => datacenter === primary || datacenter === agent.server.federation.primary.Datacenter,
   serversOf: (datacenter) =>
     unlessSilent(async () => {
-      const request = newRequest(raftConfiguration, null, { asker, datacenter }, READ_STALE);
+      const request = newRequest(raftConfiguration, null, { token, datacenter }, READ_STALE);
       return (await agent.route.command(request)).Servers.map(({ ID }) => ID);
     }),
   datacentersKnownTo: (datacenter) =>
-    unlessSilent(async () => (await agent.route.act(newRequest(datacenterList, null, { asker, datacenter }))).names),
+    unlessSilent(async () => (await agent.route.act(newRequest(datacenterList, null, { token, datacenter }))).names),
   keep: (kept) => void unlessOverQuota(() => writeMeta(sql, NAME, JSON.stringify({ key, kept }))),
   wall: () => agent.platform.wall(),
 });

@@ -105,8 +105,8 @@ export class ReplicaObject {
       datacenter,
       read: async (path, maxStaleMs) => {
         const question = staleQuestionOf(new URL(path, "https://replica.internal"), datacenter);
-        const asker = acl.enabled && token === "" ? null : token;
-        const answer = question && (await this.#of(config).ask({ ...question, maxStaleMs }, asker));
+        const given = acl.enabled && token === "" ? null : token;
+        const answer = question && (await this.#of(config).ask({ ...question, maxStaleMs }, given));
         return answer?.kept ?? null;
       },
       has: (kept) => this.#of(config).has(kept),

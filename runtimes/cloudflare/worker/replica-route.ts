@@ -1,7 +1,7 @@
 // Routes stale reads and DNS queries to the nearest replica. It is loaded only if REPLICA_REGIONS is set.
 import { withAclMark } from "../acl-mismatch.ts";
 import { DNS_PATH, replicaName } from "../object-protocol.ts";
-import type { AskerPlace } from "../regions.ts";
+import type { ClientPlace } from "../regions.ts";
 import { type Environment, replicaRegionOf } from "../worker-variables.ts";
 import { type CallError, failure } from "./failed-object-calls.ts";
 import { isStaleBatch, staleQuestionOf } from "./stale-reads.ts";
@@ -11,7 +11,7 @@ export async function askReplica(
   inner: Request,
   datacenter: string,
   environment: Environment,
-  from: AskerPlace | undefined,
+  from: ClientPlace | undefined,
   hasAcls: boolean,
 ): Promise<Response | null> {
   const { REPLICA: replicas } = environment;

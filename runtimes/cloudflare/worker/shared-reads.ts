@@ -28,7 +28,14 @@ const LAST_CONTACT = "x-consul-lastcontact";
 /** Any other `max-age` allows a second. */
 const NO_CACHE = /no-cache|no-store|must-revalidate|max-age=0+(?!\d)/i;
 /** The headers on which an answer, or its refusal, can depend. */
-const ASKER = [TOKEN_HEADER, IS_SECRET_HEADER, "origin", "sec-fetch-site", "x-consul-namespace", "x-consul-partition"];
+const CREDENTIAL_HEADERS = [
+  TOKEN_HEADER,
+  IS_SECRET_HEADER,
+  "origin",
+  "sec-fetch-site",
+  "x-consul-namespace",
+  "x-consul-partition",
+];
 
 interface Answer {
   readonly status: number;
@@ -72,7 +79,7 @@ export async function sharedRead(
   const { target, maxStaleMs } = question;
   // The object's id, because an app may use two namespaces whose datacenters have one name.
   const object = String(DATACENTER.idFromName(datacenter));
-  const key = JSON.stringify([object, url.host, target, ...ASKER.map((name) => headers.get(name))]);
+  const key = JSON.stringify([object, url.host, target, ...CREDENTIAL_HEADERS.map((name) => headers.get(name))]);
   const isRefresh = NO_CACHE.test(headers.get("cache-control") ?? "");
   const oldestMs = isRefresh ? Infinity : Date.now() - Math.min(SHARED_MS, maxStaleMs);
   for (;;) {

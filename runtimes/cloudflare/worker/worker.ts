@@ -8,7 +8,7 @@ import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRef
 import { heldWatch } from "./held-watches.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, PACKED_HEADER } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
-import type { AskerPlace } from "../regions.ts";
+import type { ClientPlace } from "../regions.ts";
 import { type Bindings, datacentersOf, type Environment, environmentOf, objectOf } from "../worker-variables.ts";
 import { survivingResets } from "./failed-object-calls.ts";
 import { answerWitness } from "./witness-route.ts";
@@ -107,9 +107,9 @@ function allowingOrigin(origin: string, response: Response): Response {
 }
 
 /** The client's location according to the edge. */
-const placeOf = (request: Request): AskerPlace | undefined => (request as Request & { cf?: AskerPlace }).cf;
+const placeOf = (request: Request): ClientPlace | undefined => (request as Request & { cf?: ClientPlace }).cf;
 
-/** HTTP caches do not know that `X-Consul-Token` is a credential, and would give the reply to other askers. */
+/** HTTP caches do not know that `X-Consul-Token` is a credential, and would give the reply to other clients. */
 function asPrivate(response: Response, path: string): Response {
   const copy = new Response(response.body, response);
   const given = response.headers.get("cache-control") ?? "";

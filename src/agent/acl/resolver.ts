@@ -2,7 +2,7 @@
 // another agent. See DESIGN.md.
 import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
 import { aclNotBootstrapped, aclNotFound } from "../../acl/permission-denied.ts";
-import type { Asker, Rights } from "../../acl/rights.ts";
+import type { TokenSecret, Rights } from "../../acl/rights.ts";
 import { RuleCache } from "../../acl/rule-cache.ts";
 import { agentRecoveryRules, defaultRules } from "../../acl/rule-set.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
@@ -138,43 +138,43 @@ export class TokenResolver implements RightsResolver {
     return server === null || this.#store!.isInitialized || server.group.leaderHasAcls ? null : server.state;
   }
 
-  peek(asker: Asker): TokenRights | null {
-    const rights = this.#cached(asker || ANONYMOUS_SECRET_ID);
+  peek(token: TokenSecret): TokenRights | null {
+    const rights = this.#cached(token || ANONYMOUS_SECRET_ID);
     if (rights !== null) this.#hits.add(1);
     return rights;
   }
 
-  load(asker: Asker, use: RightsUse): Promise<void> | null {
-    if (this.peek(asker) !== null || ROOT_NAMES.includes(asker)) return null;
+  load(token: TokenSecret, use: RightsUse): Promise<void> | null {
+    if (this.peek(token) !== null || ROOT_NAMES.includes(token)) return null;
     this.#misses.add(1);
-    const secret = asker || ANONYMOUS_SECRET_ID;
+    const secret = token || ANONYMOUS_SECRET_ID;
     // One record has a limited size, but a token can have any number of roles.
     const preparing = this.#prepare(this.#store?.withRoles(secret) ?? null, secret);
-    return preparing?.then(() => this.#load(asker, use) ?? undefined) ?? this.#load(asker, use);
+    return preparing?.then(() => this.#load(token, use) ?? undefined) ?? this.#load(token, use);
   }
 
   /** Collects very many identities in turns. Null if there is nothing to wait for. */
-  #prepare(token: ResolvedToken | null, asker: Asker): Promise<void> | null {
-    const work = token && this.rules.prepare(token.records, this.#agent.config.datacenter);
-    return work && turnsOf(this.#agent.timers).run(work, { asker, name: "acl.resolve" });
+  #prepare(resolved: ResolvedToken | null, token: TokenSecret): Promise<void> | null {
+    const work = resolved && this.rules.prepare(resolved.records, this.#agent.config.datacenter);
+    return work && turnsOf(this.#agent.timers).run(work, { token, name: "acl.resolve" });
   }
 
-  #load(asker: Asker, use: RightsUse): Promise<void> | null {
-    const secret = asker || ANONYMOUS_SECRET_ID;
+  #load(token: TokenSecret, use: RightsUse): Promise<void> | null {
+    const secret = token || ANONYMOUS_SECRET_ID;
     const store = this.#store;
     if (this.#fromStore(secret) !== null) return null;
     if (store === null || store.primary !== null)
       return this.#remote.load(secret, use === "cached" ? CACHED_TTL_MIN_MS : 0);
     if (!store.isCaughtUp && !(use === "linearizable" && store.isInitialized))
-      return store.untilCaughtUp()?.then(() => (store.isCaughtUp && this.load(asker, use)) || undefined) ?? null;
+      return store.untilCaughtUp()?.then(() => (store.isCaughtUp && this.load(token, use)) || undefined) ?? null;
     const initializing = store.isInitialized ? null : store.untilInitialized();
-    if (initializing !== null) return initializing.then(() => this.load(asker, use) ?? undefined);
+    if (initializing !== null) return initializing.then(() => this.load(token, use) ?? undefined);
     this.#server?.federation.tokenMissed();
     return use === "linearizable" && store.isInitialized ? null : store.untilCurrent();
   }
 
-  rightsOf(asker: Asker): TokenRights {
-    const secret = asker || ANONYMOUS_SECRET_ID;
+  rightsOf(token: TokenSecret): TokenRights {
+    const secret = token || ANONYMOUS_SECRET_ID;
     const rights = this.#cached(secret) ?? this.#fromStore(secret);
     if (rights !== null) return rights;
     if (ROOT_NAMES.includes(secret)) throw new OperationalError("refused", "Cannot resolve root ACL");
@@ -195,12 +195,12 @@ export class TokenResolver implements RightsResolver {
   }
 
   /**
-   * Returns an asker's loaded token, to send to another agent. Null if ACLs are not active yet. Rights that come from
+   * Returns a loaded token, to send to another agent. Null if ACLs are not active yet. Rights that come from
    * this agent's settings are never passed on.
    * @throws OperationalError `permission-denied`, or an error that makes the caller apply its own `down_policy`.
    */
-  tokenOf(asker: Asker): ResolvedToken | null {
-    const rights = this.rightsOf(asker);
+  tokenOf(token: TokenSecret): ResolvedToken | null {
+    const rights = this.rightsOf(token);
     if (rights.token !== null) return rights.token;
     if (rights === this.#recovery) throw aclNotFound();
     if (rights !== this.#uninitialized && rights !== this.#operator) {
@@ -212,8 +212,8 @@ export class TokenResolver implements RightsResolver {
     return null;
   }
 
-  isLocal(asker: Asker): boolean {
-    return this.#server?.state.aclTokenBySecret(asker).value?.Local === true;
+  isLocal(token: TokenSecret): boolean {
+    return this.#server?.state.aclTokenBySecret(token).value?.Local === true;
   }
 
   isKnown(rights: Rights): boolean {

@@ -20,22 +20,22 @@ export function unlessForeign(token: ResolvedToken | null, hops: number): Resolv
   return token?.isLocal === true && hops > 0 ? null : token;
 }
 
-/** The asker's own rules. Null if ACLs are not active on the server. */
+/** The token's own rules. Null if ACLs are not active on the server. */
 export const tokenResolve: ActionEndpoint<null, ResolvedToken | null, { readonly resolver: TokenResolver | null }> = {
   ...AT_SERVER,
   name: "acl.resolve",
   gateway: { route: null, values: null },
   needs: anyToken,
   timeoutMs: RESOLVE_TIMEOUT_MS,
-  run({ resolver }, _args, { asker, hops }) {
-    const token = resolver?.tokenOf(asker) ?? null;
-    if (unlessForeign(token, hops) !== token) throw aclNotFound();
-    return token;
+  run({ resolver }, _args, { token, hops }) {
+    const resolved = resolver?.tokenOf(token) ?? null;
+    if (unlessForeign(resolved, hops) !== resolved) throw aclNotFound();
+    return resolved;
   },
 };
 
 /** Has a server resolve a token. Null if ACLs are not active there. @throws OperationalError */
-export async function fetchToken(route: Route, asker: string, datacenter: string): Promise<ResolvedToken | null> {
+export async function fetchToken(route: Route, token: string, datacenter: string): Promise<ResolvedToken | null> {
   const read = { ...READ_NOW, holdMs: RESOLVE_HOLD_MS };
-  return await route.act(newRequest(tokenResolve, null, { asker, datacenter }, read));
+  return await route.act(newRequest(tokenResolve, null, { token, datacenter }, read));
 }

@@ -22,7 +22,7 @@ export const LOCAL_WRITE: Placement = { kind: "action", at: "agent", isWrite: tr
 /** The `load` of an action that uses the agent's own services or checks. */
 export const loadLocal = ({ local }: Agent): Promise<void> | null => local.load();
 
-/** A list, and whether rows were left out because the asker may not see them. */
+/** A list, and whether rows were left out because the token may not see them. */
 export interface Listing<T> {
   readonly rows: readonly T[];
   readonly isFiltered?: boolean;

@@ -15,7 +15,7 @@ import { loadIfItFits, removeUnloaded } from "./unloaded-removal.ts";
 
 type ShownCheck = ReturnType<typeof agentChecks>[string];
 
-/** An unknown ID needs no permission: every asker gets "not found". */
+/** An unknown ID needs no permission: every token gets "not found". */
 function writesCheck(id: string, { local }: Agent): Need[] {
   const record = local.state.checks.get(id);
   return record === undefined ? [] : [checkOwner(record.check)];
@@ -41,8 +41,8 @@ export const localCheckRegister: AgentAction<CheckDefinition, void> = {
     ...(serviceId === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, serviceId, "write")),
     ...checkIdNeeds(agent, id || name),
   ],
-  run: (agent, definition, { asker }) =>
-    agent.local.registerCheck({ ...definition, token: tokenToStore(agent, asker) || definition.token }),
+  run: (agent, definition, { token }) =>
+    agent.local.registerCheck({ ...definition, token: tokenToStore(agent, token) || definition.token }),
 };
 
 /** Removes a check. */
@@ -51,11 +51,11 @@ export const localCheckDeregister: AgentAction<string, void> = {
   name: "agent.check-deregister",
   load: loadIfItFits,
   needs: (id, agent) => (agent.local.onDemand?.oversized ? [] : writesCheck(id, agent)),
-  async run(agent, id, { asker }) {
+  async run(agent, id, { token }) {
     const { local, platform } = agent;
     platform.tables?.requireWritable?.();
-    if (local.onDemand?.oversized) return removeUnloaded(agent, "check", id, asker);
-    local.state.removeCheck(id, true, tokenToStore(agent, asker));
+    if (local.onDemand?.oversized) return removeUnloaded(agent, "check", id, token);
+    local.state.removeCheck(id, true, tokenToStore(agent, token));
     await local.saved("the deregistration", { check: id });
   },
 };
@@ -69,9 +69,9 @@ export const localCheckUpdate: AgentAction<
   name: "agent.check-update",
   load: loadLocal,
   needs: ({ id }, agent) => writesCheck(id, agent),
-  run(agent, { id, status, output, ifNotes }, { asker }) {
+  run(agent, { id, status, output, ifNotes }, { token }) {
     requireNotes(agent, id, ifNotes);
     agent.local.checks.updateTtl(id, status, output);
-    agent.local.tokens.heartbeat(id, tokenToStore(agent, asker));
+    agent.local.tokens.heartbeat(id, tokenToStore(agent, token));
   },
 };

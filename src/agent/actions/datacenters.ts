@@ -36,7 +36,7 @@ export const groupStatus: AgentAction<null, GroupStatus> = {
   name: "datacenter.status",
   needs: noToken,
   run({ route }, _args, { datacenter }) {
-    const request = newRequest(raftConfiguration, "addresses" as const, { asker: "", datacenter }, READ_STALE);
+    const request = newRequest(raftConfiguration, "addresses" as const, { token: "", datacenter }, READ_STALE);
     return andThen(route.command(request), ({ Servers }) => ({
       leader: Servers.find(({ Leader }) => Leader)?.Address ?? "",
       voters: Servers.filter(({ Voter }) => Voter).map(({ Address }) => Address),

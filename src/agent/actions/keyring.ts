@@ -9,7 +9,7 @@ export const keyringList: AgentAction<{ relayFactor: number; isLocal: boolean },
   ...LOCAL_READ,
   name: "keyring.list",
   needs: () => [toRead("keyring")],
-  run: ({ keyring }, { relayFactor, isLocal }, { asker }) => keyring.list(relayFactor, isLocal, asker),
+  run: ({ keyring }, { relayFactor, isLocal }, { token }) => keyring.list(relayFactor, isLocal, token),
 };
 
 /** Installs, uses or removes a key in all pools. */
@@ -17,5 +17,5 @@ export const keyringChange: AgentAction<KeyringQuestion, void> = {
   ...LOCAL_WRITE,
   name: "keyring.change",
   needs: keyringNeeds,
-  run: ({ keyring }, question, { asker }) => keyring.change(question, asker),
+  run: ({ keyring }, question, { token }) => keyring.change(question, token),
 };

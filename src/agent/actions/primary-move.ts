@@ -4,7 +4,7 @@
 //
 // If the old primary is unreachable, the move must be forced. The new primary then has a higher epoch. When the old
 // primary learns of that epoch, it steps down and loses the writes that it accepted in the meantime.
-import type { Asker } from "../../acl/rights.ts";
+import type { TokenSecret } from "../../acl/rights.ts";
 import { configEntryList } from "../../endpoint/config-entries.ts";
 import type { FederationStatus } from "../../endpoint/federation-view.ts";
 import { federationStatus, missingTokens, primaryForcePromote, primaryStepDown } from "../../endpoint/federation.ts";
@@ -56,7 +56,7 @@ export interface PrimaryMoveAgent {
   readonly timers: Timers;
   readonly platform: Pick<Platform, "now">;
   /** Every request of the move is made with this token. */
-  readonly asker: Asker;
+  readonly token: TokenSecret;
 }
 
 /** How long to wait for the target to take over. */
@@ -64,14 +64,14 @@ const TAKEN_MS = 15_000;
 const POLL_MS = 100;
 
 /** Asks every known datacenter which one it regards as the primary. */
-export async function seenDatacenters({ route, asker }: PrimaryMoveAgent): Promise<SeenDatacenter[]> {
-  const { names } = await route.act(newRequest(datacenterList, null, askedBy(asker)));
+export async function seenDatacenters({ route, token }: PrimaryMoveAgent): Promise<SeenDatacenter[]> {
+  const { names } = await route.act(newRequest(datacenterList, null, askedBy(token)));
   return Promise.all(
     names.map(async (name) => {
       try {
         return {
           name,
-          status: await route.command(newRequest(federationStatus, null, { asker, datacenter: name })),
+          status: await route.command(newRequest(federationStatus, null, { token, datacenter: name })),
           error: "",
         };
       } catch (error) {
@@ -150,15 +150,15 @@ function aclRefusals({ datacenter, acl }: FederationStatus, target: FederationSt
   return refusals;
 }
 
-async function entriesOf({ route, asker }: PrimaryMoveAgent, datacenter: string): Promise<readonly ConfigEntry[]> {
+async function entriesOf({ route, token }: PrimaryMoveAgent, datacenter: string): Promise<readonly ConfigEntry[]> {
   const options = { consistency: "consistent", index: 0, waitMs: 0 } as const;
-  return (await route.query(newRequest(configEntryList, { kind: "", filter: "" }, { asker, datacenter }, options)))
+  return (await route.query(newRequest(configEntryList, { kind: "", filter: "" }, { token, datacenter }, options)))
     .shared.read.value;
 }
 
 /** Moves the primary. @throws OperationalError `conflict` if the plan has objections. */
 export async function movePrimary(agent: PrimaryMoveAgent, to: string, isForced: boolean): Promise<PrimaryMoved> {
-  const { route, timers, platform, asker } = agent;
+  const { route, timers, platform, token } = agent;
   const plan = await planPrimaryMove(agent, to);
   const { primary, seen, refusals, impossible } = plan;
   if (impossible !== "") throw new OperationalError("conflict", `The primary is not moved: ${impossible}`);
@@ -172,10 +172,10 @@ export async function movePrimary(agent: PrimaryMoveAgent, to: string, isForced:
   const canStepDown = source !== undefined && source.status !== null && primary.Datacenter !== to;
   const { Epoch: epoch } = canStepDown
     ? await route.command(
-        newRequest(primaryStepDown, { to, epoch: primary.Epoch }, { asker, datacenter: primary.Datacenter }),
+        newRequest(primaryStepDown, { to, epoch: primary.Epoch }, { token, datacenter: primary.Datacenter }),
       )
     : await route.command(
-        newRequest(primaryForcePromote, { to, epoch: known.Epoch, above: primary.Epoch }, { asker, datacenter: to }),
+        newRequest(primaryForcePromote, { to, epoch: known.Epoch, above: primary.Epoch }, { token, datacenter: to }),
       );
   const until = platform.now() + TAKEN_MS;
   let isTaken = false;
@@ -186,9 +186,9 @@ export async function movePrimary(agent: PrimaryMoveAgent, to: string, isForced:
   return { plan, epoch, isTaken };
 }
 
-async function hasTaken({ route, asker }: PrimaryMoveAgent, to: string, epoch: number): Promise<boolean> {
+async function hasTaken({ route, token }: PrimaryMoveAgent, to: string, epoch: number): Promise<boolean> {
   try {
-    const { primary } = await route.command(newRequest(federationStatus, null, { asker, datacenter: to }));
+    const { primary } = await route.command(newRequest(federationStatus, null, { token, datacenter: to }));
     return primary.Datacenter === to && primary.Epoch >= epoch;
   } catch (error) {
     if (error instanceof OperationalError) return false;

@@ -1,4 +1,4 @@
-// Actions that show and move the primary datacenter. The agent that was asked coordinates, with the asker's token.
+// Actions that show and move the primary datacenter. The agent that was asked coordinates, with the request's token.
 import { toRead, toWrite } from "../../acl/rights.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { JoinPreview } from "../../types/join-preview.ts";
@@ -14,11 +14,11 @@ import {
   seenDatacenters,
 } from "./primary-move.ts";
 
-const mover = ({ route, timers, platform }: Agent, { asker }: Origin): PrimaryMoveAgent => ({
+const mover = ({ route, timers, platform }: Agent, { token }: Origin): PrimaryMoveAgent => ({
   route,
   timers,
   platform,
-  asker,
+  token,
 });
 
 /** Asks every datacenter which one it regards as the primary. */

@@ -1,7 +1,7 @@
 // The permissions for registering services and checks with the agent. Taking over an ID needs write access to its
 // current owner. IDs are compared case-insensitively, because the catalog ignores case and the agent deregisters with
 // its own token.
-import { type Asker, type Need, toRegister, toWrite } from "../../acl/rights.ts";
+import { type TokenSecret, type Need, toRegister, toWrite } from "../../acl/rights.ts";
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import { serviceChecks, type ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
@@ -51,4 +51,4 @@ export function sidecarNeeds(agent: Agent, definition: ServiceDefinition): Need[
 }
 
 /** The token to store with a registration. The default token is not stored, so that it can be replaced later. */
-export const tokenToStore = ({ tokens }: Agent, asker: Asker): string => (asker === tokens.default ? "" : asker);
+export const tokenToStore = ({ tokens }: Agent, token: TokenSecret): string => (token === tokens.default ? "" : token);

@@ -1,4 +1,4 @@
-// Sets maintenance mode on another agent. A server forwards the request with the asker's token, and both check the
+// Sets maintenance mode on another agent. A server forwards the request with the request's token, and both check the
 // permissions. The agent checks because it cannot tell who is calling. The server checks because the agent may have
 // ACLs off.
 import { type Need, toWrite } from "../../acl/rights.ts";
@@ -39,14 +39,14 @@ export const nodeMaintenance: AgentAction<Maintenance, void> = {
   isWrite: true,
   readsStore: true,
   needs: (args, agent) => [needOf(checked(args), agent)],
-  async run(agent, args, { asker }) {
+  async run(agent, args, { token }) {
     const { node } = checked(args);
-    const request = newRequest(memberMaintenance, args, askedBy(asker));
+    const request = newRequest(memberMaintenance, args, askedBy(token));
     if (fold(node) === fold(agent.config.nodeName)) return agent.route.act(request);
     const peer = peerOf(agent, node);
     const { internalRpc, verifyGossip } = agent.config.tls;
     const usesTls = internalRpc.verifyOutgoing || internalRpc.verifyIncoming;
-    if (asker !== "" && usesTls && !verifyGossip && !agent.encryption.enabled)
+    if (token !== "" && usesTls && !verifyGossip && !agent.encryption.enabled)
       throw notPassedOn(node, "the token could travel unencrypted without `encrypt` or `verify_gossip`", 501);
     try {
       await callAction({ client: agent.network.memberClient, peer, leaderOnly: false, holdMs: 0 }, request);

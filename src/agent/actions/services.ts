@@ -22,7 +22,7 @@ type ShownService = ReturnType<typeof agentServices>[string];
 type HashedService = ReturnType<typeof hashedAgentService>;
 type InstancesHealth = ReturnType<typeof serviceHealthByName>;
 
-/** The permissions needed to access a local service. An unknown ID needs none: every asker gets "not found". */
+/** The permissions needed to access a local service. An unknown ID needs none: every token gets "not found". */
 export function localServiceNeeds({ local }: Agent, id: string, access: Access): Need[] {
   const record = local.state.services.get(id);
   return record === undefined ? [] : [{ resource: "service", name: record.service.Service, access }];
@@ -84,7 +84,7 @@ const registerWithSidecar: AgentAction<Registering, void> = {
   run: ({ local }, { definition, replaceChecks }) => local.registerService(definition, replaceChecks),
 };
 
-/** Registers a service with its checks. They are synced with the asker's token. A sidecar can have its own token. */
+/** Registers a service with its checks. They are synced with the request's token. A sidecar can have its own token. */
 export const localServiceRegister: AgentAction<Registering, void> = {
   ...LOCAL_WRITE,
   name: "agent.service-register",
@@ -93,9 +93,9 @@ export const localServiceRegister: AgentAction<Registering, void> = {
     ...definitionNeeds(agent, definition),
     ...(sidecarToken(definition) === "" ? sidecarNeeds(agent, definition) : []),
   ],
-  run(agent, { definition: given, replaceChecks, ifNotes }, { asker }) {
+  run(agent, { definition: given, replaceChecks, ifNotes }, { token }) {
     requireOwnId(agent, given, ifNotes);
-    const definition = { ...given, token: tokenToStore(agent, asker) || given.token };
+    const definition = { ...given, token: tokenToStore(agent, token) || given.token };
     if (sidecarToken(given) === "") return agent.local.registerService(definition, replaceChecks);
     return agent.route.act(
       newRequest(registerWithSidecar, { definition, replaceChecks }, askedBy(sidecarToken(given))),
@@ -109,11 +109,11 @@ export const localServiceDeregister: AgentAction<string, void> = {
   name: "agent.service-deregister",
   load: loadIfItFits,
   needs: (id, agent) => (agent.local.onDemand?.oversized ? [] : localServiceNeeds(agent, id, "write")),
-  async run(agent, id, { asker }) {
+  async run(agent, id, { token }) {
     const { local, platform } = agent;
     platform.tables?.requireWritable?.();
-    if (local.onDemand?.oversized) return removeUnloaded(agent, "service", id, asker);
-    local.state.removeService(id, true, tokenToStore(agent, asker));
+    if (local.onDemand?.oversized) return removeUnloaded(agent, "service", id, token);
+    local.state.removeService(id, true, tokenToStore(agent, token));
     await local.saved("the deregistration", { service: id });
   },
 };
@@ -125,10 +125,10 @@ export const localMaintenance: AgentAction<{ id: string; enable: boolean; reason
   load: loadLocal,
   needs: ({ id }, agent) =>
     id === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, id, "write"),
-  run(agent, { id, enable, reason }, { asker }) {
+  run(agent, { id, enable, reason }, { token }) {
     const { local } = agent;
-    if (enable) return local.enableMaintenance(id, reason, tokenToStore(agent, asker));
+    if (enable) return local.enableMaintenance(id, reason, tokenToStore(agent, token));
     agent.platform.tables?.requireWritable?.();
-    return local.disableMaintenance(id, tokenToStore(agent, asker));
+    return local.disableMaintenance(id, tokenToStore(agent, token));
   },
 };

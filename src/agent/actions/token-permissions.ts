@@ -1,4 +1,4 @@
-// Actions that tell an asker about a token's rights: for an agent's cache, for a web page, and for a person.
+// Actions that tell a client about a token's rights: for an agent's cache, for a web page, and for a person.
 import { explain, type Explanation } from "../../acl/explain.ts";
 import { type Need, toRead } from "../../acl/rights.ts";
 import { aclsDisabled } from "../../endpoint/acl/server-view.ts";
@@ -20,7 +20,7 @@ function resolverOf({ resolver }: Agent): TokenResolver {
   return resolver;
 }
 
-/** Whether the asker has each of some permissions in a datacenter. */
+/** Whether the token has each of some permissions in a datacenter. */
 export const rightsCheck: AgentAction<readonly Need[], boolean[]> = {
   kind: "action",
   at: "datacenter",
@@ -29,8 +29,8 @@ export const rightsCheck: AgentAction<readonly Need[], boolean[]> = {
   name: "acl.authorize",
   gateway: { route: "/v1/internal/acl/authorize", values: null },
   needs: anyToken,
-  run(agent, needs, { asker }) {
-    const rights = resolverOf(agent).rightsOf(asker);
+  run(agent, needs, { token }) {
+    const rights = resolverOf(agent).rightsOf(token);
     return needs.map((need) =>
       need.scope === undefined ? rights.allows(need.resource, need.name, need.access) : rights.meets(need),
     );
@@ -43,31 +43,33 @@ export const tokenRules: AgentAction<string, ResolvedToken | null> = {
   name: "acl.token-rules",
   gateway: { route: "/v1/acl/token/*", subject: itself, values: null },
   needs: () => [toRead("acl")],
-  async run(agent, accessor, { asker }) {
+  async run(agent, accessor, { token }) {
     const { server, route, platform } = agent;
     const { primary } = resolverOf(agent);
     await server.reads.isCurrent("default");
-    const token = server.state.aclToken(String(accessor)).value;
-    if (primary !== null && token?.Local !== true)
-      return unlessForeign(await route.act(newRequest(tokenRules, accessor, { asker, datacenter: primary })), 1);
-    const isValid = token !== null && (token.ExpirationTime ?? Infinity) > platform.wall();
-    return isValid ? resolvedToken(server.state, token) : null;
+    const stored = server.state.aclToken(String(accessor)).value;
+    if (primary !== null && stored?.Local !== true)
+      return unlessForeign(await route.act(newRequest(tokenRules, accessor, { token, datacenter: primary })), 1);
+    const isValid = stored !== null && (stored.ExpirationTime ?? Infinity) > platform.wall();
+    return isValid ? resolvedToken(server.state, stored) : null;
   },
 };
 
-/** Reports which rule grants or denies each permission, for the asker or for the token with the given accessor. */
+/**
+ * Reports which rule grants or denies each permission, for the request's token or for the one with the given accessor.
+ */
 export const rightsExplain: AgentAction<{ accessor: string; needs: readonly Need[] }, Explanation[]> = {
   ...AT_SERVER,
   name: "acl.explain",
   gateway: { route: "/v1/acl/explain", values: null },
   needs: ({ accessor }) => (accessor === "" ? [] : [toRead("acl")]),
-  async run(agent, { accessor, needs }, { asker, source }) {
-    const token =
+  async run(agent, { accessor, needs }, { token, source }) {
+    const resolved =
       accessor === ""
-        ? resolverOf(agent).tokenOf(asker)
-        : await agent.route.act(newRequest(tokenRules, accessor, { asker, datacenter: "" }));
-    if (token === null) throw new OperationalError("not-found", "Requested token does not exist: ACL not found");
-    const work = explain(needs, token.records, agent.datacenter, agent.config.acl, resolverOf(agent).rules);
-    return soon(turnsOf(agent.timers), work, { asker, name: rightsExplain.name, onGone: source?.onGone?.bind(source) });
+        ? resolverOf(agent).tokenOf(token)
+        : await agent.route.act(newRequest(tokenRules, accessor, { token, datacenter: "" }));
+    if (resolved === null) throw new OperationalError("not-found", "Requested token does not exist: ACL not found");
+    const work = explain(needs, resolved.records, agent.datacenter, agent.config.acl, resolverOf(agent).rules);
+    return soon(turnsOf(agent.timers), work, { token, name: rightsExplain.name, onGone: source?.onGone?.bind(source) });
   },
 };

@@ -1,5 +1,5 @@
 // Implements the DNS interface's lookups as queries through `Route`, using the agent's DNS settings.
-import type { Asker } from "../../acl/rights.ts";
+import type { TokenSecret } from "../../acl/rights.ts";
 import type {
   DnsSource,
   InstancesResult,
@@ -74,27 +74,27 @@ export function dnsSource(
   extra: ExtraLookups,
 ): DnsSource {
   const stale = metrics.counter("dns.stale_queries", "Counts lookups that were more than five seconds out of date");
-  const resultOf = ({ shared, lastContactMs }: Answer<unknown>, asker: Asker): Result => {
+  const resultOf = ({ shared, lastContactMs }: Answer<unknown>, token: TokenSecret): Result => {
     if (lastContactMs > STALE_MS) stale.add(1);
     return {
       // A cached DNS reply is valid while the data, the DNS token and that token's rights stay the same.
-      isFresh: () => shared.fresh && route.readable && tokens.dns === asker,
+      isFresh: () => shared.fresh && route.readable && tokens.dns === token,
       reused: () => route.reused(shared),
     };
   };
   const inTime = <T>(answer: Promise<T>): Promise<T> =>
     timers.within(LOOKUP_TIMEOUT_MS, answer, () => new OperationalError("timeout", "DNS lookup timed out"));
   // The cache goes on fetching for later lookups, so that has no deadline.
-  const originOf = (asker: Asker, datacenter: string): Origin => ({
-    asker,
+  const originOf = (token: TokenSecret, datacenter: string): Origin => ({
+    token,
     datacenter,
     caller: options().cache === undefined ? new Resolver(timers) : undefined,
   });
   const ask: DnsQueries["ask"] = (endpoint, args, datacenter, make) => {
-    const asker = tokens.dns;
+    const token = tokens.dns;
     const made = (answer: Answer<Parameters<typeof make>[0]>): ReturnType<typeof make> =>
-      Object.assign(make(answer.shared.read.value), resultOf(answer, asker));
-    const answer = route.query(newRequest(endpoint, args, originOf(asker, datacenter), options()));
+      Object.assign(make(answer.shared.read.value), resultOf(answer, token));
+    const answer = route.query(newRequest(endpoint, args, originOf(token, datacenter), options()));
     return answer instanceof Promise ? inTime(answer).then(made) : made(answer);
   };
   const { dns } = platform;
@@ -133,7 +133,7 @@ export function dnsSource(
     preparedQuery(nameOrId, { datacenter, from }) {
       const where = datacenter === "" ? route.topology.datacenter : datacenter;
       const args = { idOrName: nameOrId, near: "", agent: config.nodeName, connect: false };
-      const asker = tokens.dns;
+      const token = tokens.dns;
       const made = (answer: Answer<QueryExecution>): PreparedQueryResult => {
         const execution = answer.shared.read.value;
         const { query, nodes, elsewhere } = execution;
@@ -144,7 +144,7 @@ export function dnsSource(
           datacenter: elsewhere?.datacenter ?? where,
           ttlSeconds: ttl === "" ? null : Math.floor(parseDuration(ttl) / nsPerMs / MS_PER_SECOND),
           ranks: ranksOf(execution),
-          ...resultOf(answer, asker),
+          ...resultOf(answer, token),
         };
       };
       const none = (error: unknown): null => {
@@ -154,7 +154,7 @@ export function dnsSource(
       try {
         const answer = executeQuery(
           route,
-          newRequest(queryExecute, args, originOf(asker, datacenter), options()),
+          newRequest(queryExecute, args, originOf(token, datacenter), options()),
           from,
         );
         return answer instanceof Promise ? inTime(answer).then(made).catch(none) : made(answer);

@@ -1,5 +1,5 @@
 // The calls by which an agent has the servers work on the gossip keys.
-import { type Asker, type Need, toRead, toWrite } from "../../acl/rights.ts";
+import { type TokenSecret, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
 import type { KeyringQuestion, KeyringReport } from "./keyring-pool.ts";
 
@@ -7,7 +7,7 @@ const TIMEOUT_MS = 60_000;
 
 interface KeyedAgent {
   readonly keyring: {
-    inAllPools(question: KeyringQuestion, asker: Asker): Promise<KeyringReport[]>;
+    inAllPools(question: KeyringQuestion, token: TokenSecret): Promise<KeyringReport[]>;
     inLanPool(question: KeyringQuestion): Promise<KeyringReport>;
   };
 }
@@ -27,7 +27,7 @@ export const keyringInAllPools: ActionEndpoint<KeyringQuestion, KeyringReport[],
   isClosedAtGateway: true,
   needs: keyringNeeds,
   timeoutMs: TIMEOUT_MS,
-  run: ({ keyring }, question, { asker }) => keyring.inAllPools(question, asker),
+  run: ({ keyring }, question, { token }) => keyring.inAllPools(question, token),
 };
 
 /** Has a server run an operation in its LAN pool. Every operation can safely be repeated. */

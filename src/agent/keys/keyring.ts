@@ -1,7 +1,7 @@
 // Lists and changes the gossip keys of all datacenters (/v1/operator/keyring). A server runs the operation in its LAN
 // pool and the WAN pool, and asks one server of each other datacenter to run it there. The report names every member
 // that could not be reached.
-import type { Asker } from "../../acl/rights.ts";
+import type { TokenSecret } from "../../acl/rights.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -57,25 +57,25 @@ export class Keyring {
    * @param isLocal report only this agent's LAN pool.
    * @throws OperationalError if there is no keyring.
    */
-  async list(relayFactor: number, isLocal: boolean, asker: Asker): Promise<KeyringReport[]> {
+  async list(relayFactor: number, isLocal: boolean, token: TokenSecret): Promise<KeyringReport[]> {
     this.#refuseWithout();
     const question: KeyringQuestion = { operation: "list", key: "", relayFactor };
-    return isLocal ? [await this.#lan.run(question)] : this.#askServer(question, asker);
+    return isLocal ? [await this.#lan.run(question)] : this.#askServer(question, token);
   }
 
   /** Runs an operation everywhere, on a server. @throws OperationalError for the removal of a key that is in use. */
-  async inAllPools(question: KeyringQuestion, asker: Asker): Promise<KeyringReport[]> {
+  async inAllPools(question: KeyringQuestion, token: TokenSecret): Promise<KeyringReport[]> {
     this.#refuseWithout();
     this.#refuseInTheClear();
     if (question.operation === "remove")
-      refuseInUse(await this.#all({ ...question, operation: "list" }, asker), question.key);
-    return this.#all(question, asker);
+      refuseInUse(await this.#all({ ...question, operation: "list" }, token), question.key);
+    return this.#all(question, token);
   }
 
   /** Changes the keys everywhere. @throws OperationalError that lists where it failed and where it succeeded. */
-  async change(question: KeyringQuestion, asker: Asker): Promise<void> {
+  async change(question: KeyringQuestion, token: TokenSecret): Promise<void> {
     this.#refuseWithout();
-    const reports = await this.#askServer({ ...question, key: checkedKey(question.key) }, asker);
+    const reports = await this.#askServer({ ...question, key: checkedKey(question.key) }, token);
     const faults = reports.flatMap((report) => (report.Error === "" ? [] : faultsOf(report)));
     if (faults.length === 0) return;
     const done = reports.flatMap((report) => (report.Error === "" && report.NumNodes > 0 ? [nameOf(report)] : []));
@@ -91,12 +91,12 @@ export class Keyring {
     return this.#lan.run(question);
   }
 
-  #askServer(question: KeyringQuestion, asker: Asker): KeyringReport[] | Promise<KeyringReport[]> {
+  #askServer(question: KeyringQuestion, token: TokenSecret): KeyringReport[] | Promise<KeyringReport[]> {
     this.#refuseInTheClear();
-    return this.#options.route.act(newRequest(keyringInAllPools, question, askedBy(asker)));
+    return this.#options.route.act(newRequest(keyringInAllPools, question, askedBy(token)));
   }
 
-  #all(question: KeyringQuestion, asker: Asker): Promise<KeyringReport[]> {
+  #all(question: KeyringQuestion, token: TokenSecret): Promise<KeyringReport[]> {
     const { config, route } = this.#options;
     const others = route.topology.datacenters().filter((name) => name !== config.datacenter);
     return Promise.all([
@@ -104,7 +104,7 @@ export class Keyring {
       this.#lan.run(question),
       ...others.map(async (datacenter) => {
         try {
-          return await route.act(newRequest(keyringInLanPool, question, { asker, datacenter }));
+          return await route.act(newRequest(keyringInLanPool, question, { token, datacenter }));
         } catch (error) {
           return without(datacenter, (error as Error).message, "");
         }

@@ -1,5 +1,5 @@
 // The action behind the failover of prepared queries.
-import type { Asker } from "../../acl/rights.ts";
+import type { TokenSecret } from "../../acl/rights.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { FailoverArgs, FailoverResult } from "../../endpoint/failover-messages.ts";
 import { withoutSecrets } from "../../endpoint/prepared-query-permissions.ts";
@@ -10,7 +10,7 @@ import type { Route } from "../../rpc/route.ts";
 import type { StateStore } from "../../state/store.ts";
 
 /** Runs a query in other datacenters. It never rejects: an unreachable datacenter counts as one without instances. */
-export type Failover = (args: FailoverArgs, asker: Asker) => Promise<FailoverResult>;
+export type Failover = (args: FailoverArgs, token: TokenSecret) => Promise<FailoverResult>;
 
 interface FailingOver {
   readonly datacenter: string;
@@ -18,7 +18,7 @@ interface FailingOver {
   readonly serverRole: { readonly failover: Failover; readonly server: { readonly state: StateStore } };
 }
 
-/** Has a server run a query in other datacenters. Each of them filters its own answer for the asker. */
+/** Has a server run a query in other datacenters. Each of them filters its own answer for the token. */
 export const queryFailover: ActionEndpoint<FailoverArgs, FailoverResult, FailingOver> = {
   kind: "action",
   at: "server",
@@ -26,10 +26,10 @@ export const queryFailover: ActionEndpoint<FailoverArgs, FailoverResult, Failing
   name: "query.failover",
   gateway: { route: "/v1/query/*", values: null },
   needs: anyToken,
-  run: (agent, args, { asker }) =>
+  run: (agent, args, { token }) =>
     args.idOrName === undefined
-      ? agent.serverRole.failover(args, asker)
-      : failOverStored(agent, args.idOrName, args, asker),
+      ? agent.serverRole.failover(args, token)
+      : failOverStored(agent, args.idOrName, args, token),
 };
 
 /**
@@ -40,12 +40,12 @@ async function failOverStored(
   { route, serverRole, datacenter }: FailingOver,
   idOrName: string,
   { connect, stale }: FailoverArgs,
-  asker: Asker,
+  token: TokenSecret,
 ): Promise<FailoverResult> {
   const args = { idOrName, near: "", agent: "", connect };
-  const { shared } = await route.query(newRequest(queryExecute, args, askedBy(asker), stale ? READ_STALE : READ_NOW));
+  const { shared } = await route.query(newRequest(queryExecute, args, askedBy(token), stale ? READ_STALE : READ_NOW));
   const { nodes } = shared.read.value;
   if (nodes.length > 0) return { datacenter, failovers: 0, nodes };
   const query = queryExplain.run(serverRole.server.state, idOrName).value;
-  return serverRole.failover({ query: withoutSecrets(query), connect, stale }, query.Token || asker);
+  return serverRole.failover({ query: withoutSecrets(query), connect, stale }, query.Token || token);
 }

@@ -88,13 +88,13 @@ export interface FailoverOptions {
 
 /** Builds the failover of one server. */
 export function failoverOf({ router, route, timers, logger }: FailoverOptions): Failover {
-  return ({ query, connect, stale }, asker) => {
+  return ({ query, connect, stale }, token) => {
     const own = router.datacenter;
     const order = failoverOrder(query.Service.Failover, own, router.datacenters());
     const read = stale ? READ_STALE : READ_NOW;
     const ask = async (datacenter: string): Promise<readonly InstanceHealth[]> => {
       try {
-        const request = newRequest(queryExecuteElsewhere, { query, connect }, { asker, datacenter }, read);
+        const request = newRequest(queryExecuteElsewhere, { query, connect }, { token, datacenter }, read);
         const answer = await route().query(request);
         return answer.shared.read.value;
       } catch (error) {

@@ -251,16 +251,16 @@ export class ServerRole implements Role {
    */
   async restore(
     snapshot: Chunks,
-    { asker, source }: Origin,
+    { token, source }: Origin,
     options: RestoreOptions = {},
   ): Promise<AccessReport | null> {
     const { gate, config, timers, platform } = this.#agent;
     // Until a new leader has applied its log, its store may lack the very access that is to be protected.
     if (!this.server.leading) throw notLeader();
-    const rewrite = this.#rewriteFor(asker, options);
+    const rewrite = this.#rewriteFor(token, options);
     if (options.isDryRun === true) return rewrite === undefined ? null : previewAccess(timers, snapshot, rewrite);
     const by = [
-      gate.peek(asker)?.accessorId ?? "",
+      gate.peek(token)?.accessorId ?? "",
       source?.remoteAddress ?? "",
       source?.agentName ?? config.nodeName,
     ] as const;

@@ -59,9 +59,9 @@ export class StrayServers implements ServerPart {
       throw wrongServer("the caller is not in this server's cluster");
     };
     dispatcher.serve(CLUSTER_PATH, (_from, body) => {
-      const asker = decode(body);
+      const caller = decode(body);
       // Client agents may call this too, so a question leads only to a warning, and to questions in turn.
-      if (server.isOpen && isClusterIdentity(asker) && cluster.isForeign(asker)) this.#report(asker);
+      if (server.isOpen && isClusterIdentity(caller) && cluster.isForeign(caller)) this.#report(caller);
       return encode(cluster.own);
     });
   }

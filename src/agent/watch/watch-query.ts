@@ -75,7 +75,7 @@ export function watchedRead(watch: WatchDefinition, source: WatchSource, lastEve
 }
 
 const originOf = (watch: WatchDefinition, { tokens }: WatchSource): Origin => ({
-  asker: watch.token || tokens.forWatch?.(watch) || tokens.default,
+  token: watch.token || tokens.forWatch?.(watch) || tokens.default,
   datacenter: watch.datacenter,
 });
 

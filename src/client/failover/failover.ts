@@ -62,10 +62,10 @@ export function failoverOf(options: Options): Failover | undefined {
       list.seekAt = clock.now() + ANSWER_MS;
       const isEdge = isEdgeRuntime();
       const limit = isEdge ? { signal, silenceMs: HEDGE_MS } : { silenceMs: OWED_MS };
-      const asker = { datacenter, token, background, ...limit, consistency: "stale", lane: "background" } as const;
+      const common = { datacenter, token, background, ...limit, consistency: "stale", lane: "background" } as const;
       // These report no failure. If no server has a leader, the client must stay with the one that still answers.
       const asked = list.all.map(async (address) => {
-        const answer = await transport.read("session/node/-", atAddress(address.url, asker));
+        const answer = await transport.read("session/node/-", atAddress(address.url, common));
         return answer.knownLeader && answer.lastContactMs <= CUT_OFF_MS ? address : Promise.reject(answer);
       });
       const search = Promise.any(asked).then(

@@ -1,6 +1,6 @@
 // Tells a tree that ACLs hide from one that is empty. An agent answers both with no keys, and says that it has hidden
 // some only to a client with a token. But it refuses anybody a single key that they may not read, whether that exists
-// or not. So this asks for one, which reveals nothing but the asker's own rights.
+// or not. So this asks for one, which reveals nothing but the token's own rights.
 import type { Hiding } from "../replica/feed.ts";
 import { RIGHTS_MS } from "../retries-and-timeouts.ts";
 import type { ClientError } from "../transport.ts";

@@ -9,14 +9,14 @@ import { ANSWER_MS, HEDGE_MS } from "../retries-and-timeouts.ts";
 import type { ClientError, Transport } from "../transport.ts";
 import type { CheckStatus } from "../types.ts";
 import { addressOf, type RegisteredService, type RegistrationTarget } from "./place.ts";
-import { type Asker, isReady, SharedQuestions } from "./readiness.ts";
+import { type AgentTransport, isReady, SharedQuestions } from "./readiness.ts";
 
 const shared = new WeakMap<Transport, SharedQuestions>();
 
 /** One address, and the instance's copy there. */
 interface Place {
   readonly address: string;
-  readonly agent: Asker;
+  readonly agent: AgentTransport;
   readonly copy: RegistrationTarget;
   mayHaveCopy?: boolean;
 }
@@ -31,7 +31,7 @@ export interface MovingOptions {
   readonly sleep: Sleep;
   /** If false, nothing may run on after a heartbeat. */
   readonly background: boolean;
-  readonly copyAt: (agent: Asker) => RegistrationTarget;
+  readonly copyAt: (agent: AgentTransport) => RegistrationTarget;
 }
 
 /** Keeps the instance at one agent, its home, until another one is ready and that one is not. */
@@ -56,7 +56,7 @@ export class MovingTarget implements RegistrationTarget {
     this.#options = options;
     this.#silenceMs = Math.min(HEDGE_MS, ttlMs / 6);
     this.#places = addresses.map((address) => {
-      const agent: Asker = {
+      const agent: AgentTransport = {
         ask: (sent) => transport.ask({ ...sent, options: atAddress(address, { ...sent.options }) }),
       };
       return { address, agent, copy: copyAt(agent) };

@@ -4,10 +4,10 @@ import { onAbort } from "../clock.ts";
 import type { ClientError, Transport } from "../transport.ts";
 
 /** Sends requests to one agent. */
-export type Asker = Pick<Transport, "ask">;
+export type AgentTransport = Pick<Transport, "ask">;
 
 /** Never rejects. */
-export async function isReady(agent: Asker, signal: AbortSignal): Promise<boolean> {
+export async function isReady(agent: AgentTransport, signal: AbortSignal): Promise<boolean> {
   const options = inLane("renewals", { signal, datacenter: "" });
   try {
     const { text } = await agent
@@ -37,7 +37,13 @@ export class SharedQuestions {
   readonly #open = new Map<string, Question>();
 
   /** @param silenceMs an older question is not joined, because its connection may be dead */
-  isReady(address: string, agent: Asker, nowMs: number, silenceMs: number, signal: AbortSignal): Promise<boolean> {
+  isReady(
+    address: string,
+    agent: AgentTransport,
+    nowMs: number,
+    silenceMs: number,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const open = this.#open.get(address);
     const mayJoin = open && nowMs - open.askedAt < silenceMs && !open.over.signal.aborted;
     const question = mayJoin ? open : this.#ask(address, agent, nowMs);
@@ -46,7 +52,7 @@ export class SharedQuestions {
     return question.answer;
   }
 
-  #ask(address: string, agent: Asker, askedAt: number): Question {
+  #ask(address: string, agent: AgentTransport, askedAt: number): Question {
     const over = new AbortController();
     const question = { answer: isReady(agent, over.signal).finally(() => over.abort()), over, askedAt, waiting: 0 };
     this.#open.set(address, question);

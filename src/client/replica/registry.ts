@@ -50,7 +50,7 @@ export function sharedFeeds(
   const { background } = watching;
   const together = batches(transport, clock.now);
   const feeds = new FeedCache();
-  /** Feeds share a request only if they have one asker, and none would keep the others waiting. */
+  /** Feeds share a request only if they have one token and datacenter, and none would keep the others waiting. */
   const groups = new WeakMap<object, string>();
   const keyWatches = new Set<AbortController>();
   /** What the feeds knew when the client was closed. */

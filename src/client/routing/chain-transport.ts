@@ -32,15 +32,15 @@ export class ChainTransport extends Transport {
       reload,
       lane,
     }: ReplicaReadOptions = options ?? {};
-    const asker = { datacenter, token, signal, consistency, background, silenceMs, lane };
+    const common = { datacenter, token, signal, consistency, background, silenceMs, lane };
     try {
-      return await super.read(path, { ...asker, index, wait, via, reload } as ReplicaReadOptions);
+      return await super.read(path, { ...common, index, wait, via, reload } as ReplicaReadOptions);
     } catch (error) {
       if (!(error instanceof ClientError && error.body.includes("Connect must be enabled"))) throw error;
     }
     // Such an agent stores entries, but does not compile them. The plain service is better than none.
     const name = path.slice(CHAINS.length);
-    const entries = await Promise.all(KINDS.map((kind) => super.read(`config/${kind}/${name}`, asker, {}, null)));
+    const entries = await Promise.all(KINDS.map((kind) => super.read(`config/${kind}/${name}`, common, {}, null)));
     const Ignored = KINDS.filter((_, at) => entries[at]?.value);
     // Without an index, a watch polls.
     return {

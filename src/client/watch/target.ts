@@ -38,7 +38,7 @@ export function watchTarget<T>(
   missing: T | undefined,
 ): Target<T> {
   const { datacenter, token, consistency, background, reload, onProgress, filter, nodeMeta, near } = reads;
-  const asker = { datacenter, token, consistency, background };
+  const common = { datacenter, token, consistency, background };
   // A stream has its own limits on silence.
   const open = (at: string, given: Query, options: ReplicaReadOptions): Promise<Response> =>
     transport.send({
@@ -61,15 +61,15 @@ export function watchTarget<T>(
     group: JSON.stringify([transport.identity(reads), consistency]),
     reload,
     onProgress,
-    noteLag: (lastContactMs) => transport.noteLag(lastContactMs, asker),
+    noteLag: (lastContactMs) => transport.noteLag(lastContactMs, common),
     read: (options) => get(path, { ...reads, ...options }, query, missing),
-    ask: (at, options, given) => get(at, { ...asker, ...options }, given, null),
+    ask: (at, options, given) => get(at, { ...common, ...options }, given, null),
     // Streams cannot sort by distance, and no server streams a discovery chain.
     stream:
       near === undefined && /^(kv|health)\//.test(path)
         ? (since, signal, gzip) =>
             open(`watch/${path}`, { ...query, since: since || undefined, gzip }, { ...reads, signal })
         : undefined,
-    streamAll: (given, options) => open("watch", given, { ...asker, ...options }),
+    streamAll: (given, options) => open("watch", given, { ...common, ...options }),
   };
 }

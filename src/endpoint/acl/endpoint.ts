@@ -1,6 +1,6 @@
 // What the endpoints of /v1/acl share: https://developer.hashicorp.com/consul/api-docs/acl
 import { sha256 } from "@noble/hashes/sha2.js";
-import { type Asker, type Need, toRead, toWrite } from "../../acl/rights.ts";
+import { type TokenSecret, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { AclAction, CommandResult } from "../../state/command.ts";
 import type { Read } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
@@ -43,7 +43,7 @@ interface AclWrite<A, R> extends Partial<
    */
   credential?(args: A): string;
   /** @param accessor the accessor that the new token must have, or null for a random one. */
-  build(context: PrepareContext, args: A, asker: Asker, accessor: string | null): AclAction | Promise<AclAction>;
+  build(context: PrepareContext, args: A, token: TokenSecret, accessor: string | null): AclAction | Promise<AclAction>;
   /** Reads the result for the row that was written. Null if the row is gone. */
   result(state: StateStore, id: string): R | null;
 }
@@ -70,13 +70,13 @@ export function aclCommand<A, R>({
     acl: {},
     needs: () => [toWrite("acl")],
     ...declared,
-    prepare(context, args, { asker, write, by } = { asker: "", write: null }) {
+    prepare(context, args, { token, write, by } = { token: "", write: null }) {
       const accessor =
         write === null || credential === undefined
           ? null
           : uuid(sha256(utf8(keyOf(write[0], write[1], credential(args)))));
       const propose = async (): Promise<CommandResult> => {
-        const command = await build(context, args, asker, accessor);
+        const command = await build(context, args, token, accessor);
         return context.acl.propose(write === null ? command : { ...command, once: write }, by);
       };
       const earlier = write === null ? undefined : context.state.resultOf(write);

@@ -1,5 +1,5 @@
 // What a secondary reads from the primary to replicate ACLs, and the status of that replication. These answers are
-// never filtered or redacted: an asker gets all of an answer or is refused.
+// never filtered or redacted: a token gets all of an answer or is refused.
 import { GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { type Need, toRead, toWrite } from "../../acl/rights.ts";
 import {

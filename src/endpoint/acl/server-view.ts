@@ -1,5 +1,5 @@
 // What a server and its ACL endpoints know about each other.
-import type { Asker } from "../../acl/rights.ts";
+import type { TokenSecret } from "../../acl/rights.ts";
 import type { Author, Command, CommandResult } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -9,7 +9,7 @@ export interface AclPlacement<A> {
   /** A query that goes to the primary if this datacenter does not replicate tokens. */
   readonly readsTokens?: true;
   /** For a command about a token: whether that token is local. If it is not, the command goes to the primary. */
-  isLocal?(args: A, state: StateStore, asker: Asker): boolean;
+  isLocal?(args: A, state: StateStore, token: TokenSecret): boolean;
 }
 
 /** The ACL services of the leader. */

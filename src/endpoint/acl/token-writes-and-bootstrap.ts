@@ -131,12 +131,12 @@ export const aclTokenDelete: CommandEndpoint<ByAccessor, true> = aclCommand({
   gateway: { route: "/v1/acl/token/*", isWrite: true, values: null },
   type: "acl.token-delete",
   acl: { isLocal },
-  build({ state }, args, asker) {
+  build({ state }, args, token) {
     const id = requireAclId(args.id, "Accessor");
     if (id === ANONYMOUS_ACCESSOR_ID) throw refused("Delete operation not permitted on the anonymous token");
-    const token = state.aclToken(id).value;
-    if (!isInReach(token, args)) throw new OperationalError("not-found", nothingToDelete("token").message);
-    if (token.AccessorID === state.aclTokenBySecret(asker).value?.AccessorID)
+    const stored = state.aclToken(id).value;
+    if (!isInReach(stored, args)) throw new OperationalError("not-found", nothingToDelete("token").message);
+    if (stored.AccessorID === state.aclTokenBySecret(token).value?.AccessorID)
       throw refused("Deletion of the request's authorization token is not permitted");
     return { type: "acl.token-delete", id };
   },
@@ -150,7 +150,7 @@ export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, AclToken> = 
   type: "acl.bootstrap",
   needs: noToken,
   credential: ({ secret }) => secret,
-  async build({ state, federation, datacenter, acl, newId, wallMs }, { secret }, _asker, accessor) {
+  async build({ state, federation, datacenter, acl, newId, wallMs }, { secret }, _token, accessor) {
     const primary = federation.primary.Datacenter;
     if (primary !== datacenter)
       throw refused(`ACL support disabled: bootstrap ACLs in the primary datacenter, ${primary}`);

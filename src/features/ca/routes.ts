@@ -74,7 +74,7 @@ function isOn({ query }: Context, name: string): boolean {
 async function cachedRoots(c: Context): Promise<Reply> {
   const { useCache } = c.agent.config.httpConfig;
   // The roots are public, so read them without a token. Clients then cannot grow the cache by varying their tokens.
-  const origin = { asker: "", datacenter: c.datacenter };
+  const origin = { token: "", datacenter: c.datacenter };
   const answer = await readRoots(c.agent, origin, { ...c.queryOptions(), ...(useCache && { cache: ANY_AGE }) });
   const wasAsked = answer.shared.encodings.size > 0;
   const plain = await c.readFrom(() => answer, asIs(c.pretty));

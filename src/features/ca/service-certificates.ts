@@ -31,7 +31,7 @@ interface Entry {
   floorMs: number;
 }
 
-/** The cache of one agent. The caller must have checked the asker's right to the service. */
+/** The cache of one agent. The caller must have checked the token's right to the service. */
 export class ServiceCertificates {
   readonly #agent: Agent;
   readonly #entries = new TwoGenerationCache<string, Entry>(CACHED_MAX);

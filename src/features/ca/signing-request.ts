@@ -6,7 +6,7 @@ import { invalid } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import { loadPki, type Names, type Subject } from "./pki/index.ts";
 
-/** Whom a certificate is for. The asker needs write access to this service or node. */
+/** Whom a certificate is for. The token needs write access to this service or node. */
 export interface Holder {
   readonly kind: "service" | "node";
   readonly name: string;

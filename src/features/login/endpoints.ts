@@ -160,7 +160,7 @@ export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
   type: "acl.login",
   needs: noToken,
   credential: ({ BearerToken }) => BearerToken,
-  async build(context, { AuthMethod, BearerToken, Meta }, _asker, accessor) {
+  async build(context, { AuthMethod, BearerToken, Meta }, _token, accessor) {
     requireLocalTokens(context.acl);
     const method = context.state.aclAuthMethod(AuthMethod).value;
     if (method === null)
@@ -189,20 +189,20 @@ export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
   result: writtenToken,
 });
 
-/** Deletes the asker's token, if a login created it. Anyone who knows the token's secret may do this. */
+/** Deletes the request's token, if a login created it. Anyone who knows the token's secret may do this. */
 export const aclLogout: CommandEndpoint<ForPrimary, true> = aclCommand({
   name: "acl.logout",
   gateway: { route: "/v1/acl/logout", isWrite: true, values: null },
   type: "acl.token-delete",
   needs: noToken,
-  acl: { isLocal: (_args, state, asker) => state.aclTokenBySecret(asker).value?.Local === true },
-  build({ state }, args, asker) {
-    if (asker === "") throw new OperationalError("permission-denied", "Supplied token does not exist", { status: 401 });
-    const token = state.aclTokenBySecret(asker).value;
-    if (!isInReach(token, args)) throw aclNotFound();
-    if (token.AuthMethod === undefined)
+  acl: { isLocal: (_args, state, token) => state.aclTokenBySecret(token).value?.Local === true },
+  build({ state }, args, token) {
+    if (token === "") throw new OperationalError("permission-denied", "Supplied token does not exist", { status: 401 });
+    const stored = state.aclTokenBySecret(token).value;
+    if (!isInReach(stored, args)) throw aclNotFound();
+    if (stored.AuthMethod === undefined)
       throw new OperationalError("permission-denied", "Permission denied: token wasn't created via login");
-    return { type: "acl.token-delete", id: token.AccessorID };
+    return { type: "acl.token-delete", id: stored.AccessorID };
   },
   result: () => true,
 });

@@ -42,7 +42,7 @@ export async function writeBootstrapEntries(
   const rank = ({ Kind }: ConfigEntryInput): number => WRITTEN_LAST.indexOf(Kind);
   for (const entry of entries.toSorted((a, b) => rank(a) - rank(b))) {
     try {
-      await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, asker: "", write: null });
+      await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, token: "", write: null });
       await logUnobeyed(log, entry, server.timers);
     } catch (error) {
       log.error("failed to bootstrap configuration entry", { kind: entry.Kind, name: entry.Name, error });

@@ -68,7 +68,7 @@ function relayedPath({ target }: CallArgs): string {
   }
 }
 
-/** Passes a read to Consul, which checks the asker's token. */
+/** Passes a read to Consul, which checks the request's token. */
 export const migrationRead: AgentAction<ConsulCall, ConsulReply | null> = {
   kind: "action",
   at: "server",
@@ -80,7 +80,7 @@ export const migrationRead: AgentAction<ConsulCall, ConsulReply | null> = {
   timeoutMs: RELAY_TIMEOUT_MS,
   isUnlimited: true,
   endsWithServer: true,
-  run: async (agent, call, { asker }) => (await serverOf(agent)).read(call, asker),
+  run: async (agent, call, { token }) => (await serverOf(agent)).read(call, token),
 };
 
 /** Passes a write to Consul. It runs on the leader, so that the switch can wait for it. */
@@ -90,9 +90,9 @@ export const migrationWrite: AgentAction<ConsulCall, ConsulReply | null> = {
   isWrite: true,
   name: "migration.write",
   gateway: { route: relayedPath, values: null, bytesMax: RELAYED_BYTES_MAX },
-  async run(agent, call, { asker }) {
+  async run(agent, call, { token }) {
     if ((call?.body?.length ?? 0) > RELAYED_BYTES_MAX) throw bodyTooLarge(RELAYED_BYTES_MAX);
-    return (await serverOf(agent)).write(call, asker);
+    return (await serverOf(agent)).write(call, token);
   },
 };
 

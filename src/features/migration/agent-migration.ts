@@ -54,8 +54,8 @@ export interface MigrationServer {
   status(refreshes?: boolean): Promise<MigrationStatus>;
   step(args: StepArgs): Promise<MigrationOutcome>;
   /** Both return null if the request had no effect and the store should be asked. */
-  read(call: ConsulCall, asker: string): Promise<ConsulReply | null>;
-  write(call: ConsulCall, asker: string): Promise<ConsulReply | null>;
+  read(call: ConsulCall, token: string): Promise<ConsulReply | null>;
+  write(call: ConsulCall, token: string): Promise<ConsulReply | null>;
   readonly isRestoring: boolean;
   stop(): void;
 }

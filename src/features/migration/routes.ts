@@ -83,11 +83,11 @@ export function relaying(agent: Agent, row: RouteRow): RouteRow["handle"] {
 
 /** Serves a request from Consul, or from the store if that is the source of truth by now. */
 async function frontReply(agent: Agent, c: Context, row: RouteRow): Promise<Reply> {
-  const { request, asker, datacenter, startedMs } = c;
+  const { request, token, datacenter, startedMs } = c;
   const { method, target } = request;
   const body = method === "GET" ? undefined : await c.body(RELAYED_BYTES_MAX);
   return (await migrationOf(agent).load()).serve({
-    asker,
+    token,
     datacenter,
     call: { method, target, body },
     startedMs,

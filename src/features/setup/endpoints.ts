@@ -59,8 +59,8 @@ export const invitationCreate: AgentAction<InvitationRequest, { invitation: Invi
   name: "invitation.create",
   gateway: { route: "/v1/operator/invitation", values: null },
   needs: () => [toWrite("acl")],
-  run: (agent, request, { asker }) =>
-    inviterOf(agent, "conflict").create(request, agent.gate.peek(asker)?.accessorId ?? ""),
+  run: (agent, request, { token }) =>
+    inviterOf(agent, "conflict").create(request, agent.gate.peek(token)?.accessorId ?? ""),
 };
 
 /** It grants everything too. */
@@ -79,8 +79,8 @@ export const replicationTokenShare: AgentAction<null, void> = {
   gateway: { route: null, values: null },
   isClosedAtGateway: true,
   needs: () => [toWrite("acl")],
-  async run({ server, datacenter }, _args, { asker }) {
-    const id = server.state.aclTokenBySecret(asker).value?.AccessorID ?? "";
+  async run({ server, datacenter }, _args, { token }) {
+    const id = server.state.aclTokenBySecret(token).value?.AccessorID ?? "";
     await server.write(
       { type: "setup.note-replication-token", id, datacenter, address: "" },
       "replication token configured",

@@ -63,7 +63,7 @@ async function shareOwn({ server: { state }, tokens, route, datacenter }: Agent)
 }
 
 async function copyWorkers({ server, serverRole, route }: Agent): Promise<void> {
-  const origin = { asker: serverRole.replicationToken(), datacenter: server.federation.primary.Datacenter };
+  const origin = { token: serverRole.replicationToken(), datacenter: server.federation.primary.Datacenter };
   const { shared } = await route.query(newRequest(invitationList, null, origin));
   const known = new Set(workerTokens(server.state).map(({ AccessorID }) => AccessorID));
   for (const { ID: id, Datacenter: datacenter, Worker: address } of shared.read.value)

@@ -25,7 +25,7 @@ export const QUICK_MS = 1000;
 export const hasNoUrls = (error: unknown): boolean =>
   error instanceof OperationalError && (error.code === "unsupported" || error.code === "migrating");
 
-/** Null if the datacenter has no such URL. @throws OperationalError if the asker may not see it, or nobody answers. */
+/** Null if the datacenter has no such URL. @throws OperationalError if the token may not see it, or nobody answers. */
 export async function lookUp(agent: Agent, c: Context, id: string, withinMs?: number): Promise<HeldUrl | null> {
   const ask = async (): Promise<HeldUrl | null> => {
     const answer = await agent.route.query(newRequest(urlLookup, { ids: [id], mustSee: true }, c.originIn("")));

@@ -74,7 +74,7 @@ function listTokens(c: Context): Reply | Promise<Reply> {
 
 async function readSelf(c: Context): Promise<Reply> {
   try {
-    return await c.read(aclTokenSelf, { secret: c.asker }, aclRecord(c, "token", tokenShape));
+    return await c.read(aclTokenSelf, { secret: c.token }, aclRecord(c, "token", tokenShape));
   } catch (error) {
     const isUnknown = error instanceof OperationalError && error.code === "permission-denied";
     throw isUnknown ? new OperationalError("permission-denied", NO_SUCH_TOKEN, { subcode: "no-such-token" }) : error;

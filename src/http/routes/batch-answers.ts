@@ -13,7 +13,7 @@ export const BATCH_READS_MAX = 32;
 const BATCH_BYTES_MAX = 1024 * 1024;
 
 const READS = /^\/v1\/(?:kv|catalog|health|discovery-chain)\//;
-/** These would hold up the other reads, change the asker, or give a body that is not text. */
+/** These would hold up the other reads, change the token, or give a body that is not text. */
 const REFUSED = ["index", "token", "raw"];
 
 /** Each group of the batch's own parameters applies to the reads that have none of that group. */

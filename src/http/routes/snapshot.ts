@@ -104,7 +104,7 @@ const inOneCall = async (c: Context, state: Chunks, choice: Choice | null): Prom
 
 async function restore(c: Context, choice: Choice | null): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
-  // This refuses an asker before its file is read and unpacked. The restore itself is authorized again.
+  // This refuses a request before its file is read and unpacked. The restore itself is authorized again.
   await c.act(snapshotMayRestore, null);
   const restoreFile = async (file: Chunks): Promise<Reply> => {
     try {

@@ -92,6 +92,6 @@ export async function ensureHistoryId(c: Context): Promise<boolean> {
   }
 }
 
-/** False if the store was replaced or the asker's rights have changed. The watch must then resend the full state. */
+/** False if the store was replaced or the token's rights have changed. The watch must then resend the full state. */
 export const continues = ({ shared }: Answer<unknown>, place: FeedPosition): boolean =>
   shared.replaced !== true && shared.fingerprint === place.fingerprint;

@@ -12,8 +12,8 @@ const NAME = "encoding a watch";
 export const CHARS_A_ROW = 1024;
 
 /** Does a watch's work now if it is short, or else in turns. It fails if the watch ends. */
-export const worked = <T>({ agent, asker }: Context, work: Work<T>, signal: AbortSignal): T | Promise<T> =>
-  failsIfGone(soon(turnsOf(agent.timers), work, { asker, name: NAME, onGone: onAbort(signal) }), onAbort(signal));
+export const worked = <T>({ agent, token }: Context, work: Work<T>, signal: AbortSignal): T | Promise<T> =>
+  failsIfGone(soon(turnsOf(agent.timers), work, { token, name: NAME, onGone: onAbort(signal) }), onAbort(signal));
 
 /** The texts of the items, until they have `charsMax` characters. */
 export function* textsOf<T>(
@@ -38,7 +38,7 @@ export function* textsOf<T>(
  * @param itemsOf turns a page of the rest into items.
  */
 export async function* batches<T>(
-  { agent, asker }: Context,
+  { agent, token }: Context,
   signal: AbortSignal,
   first: Iterable<T>,
   textOf: (item: T) => string,
@@ -47,7 +47,7 @@ export async function* batches<T>(
 ): AsyncGenerator<readonly string[]> {
   const onGone = onAbort(signal);
   const turns = turnsOf(agent.timers);
-  const owner = { asker, name: NAME, onGone };
+  const owner = { token, name: NAME, onGone };
   let isFirst = true;
   try {
     for (let items = first[Symbol.iterator](); ; isFirst = false) {

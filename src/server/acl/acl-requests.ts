@@ -49,12 +49,12 @@ export class AclRequests implements AclView {
   /** Like `query`. The leader decides, because a follower may not have applied a new local token yet. */
   command<A, R>(request: CommandRequest<A, R>): Promise<R> | null {
     const { state, federation, leading } = this.#host.server;
-    const { endpoint, args, asker, read } = request;
+    const { endpoint, args, token, read } = request;
     if (!leading || read.consistency === "stale") throw notLeader();
     this.#admit();
     if (endpoint.acl?.isLocal === undefined) return null;
     if ((args as ForPrimary).forwarded !== undefined) federation.admit(args as ForPrimary);
-    if (federation.isPrimary || endpoint.acl.isLocal(args, state, asker)) return null;
+    if (federation.isPrimary || endpoint.acl.isLocal(args, state, token)) return null;
     return Promise.resolve(this.#host.remote().command({ ...request, endpoint: { ...endpoint, isForPrimary: true } }));
   }
 

@@ -1,6 +1,6 @@
 // Runs one replicator on the leader: queries the other datacenter, writes through the Raft log and reports status. A
 // new link is created each time this server becomes leader.
-import type { Asker } from "../../acl/rights.ts";
+import type { TokenSecret } from "../../acl/rights.ts";
 import type { LinkStatus } from "../../endpoint/federation-view.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -27,7 +27,7 @@ export interface LinkHost {
   readonly random: Random;
   remote(): Remote;
   /** @param to by default the primary */
-  replicationToken(to?: string): Asker;
+  replicationToken(to?: string): TokenSecret;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
@@ -210,7 +210,7 @@ export class DatacenterLink<B> implements Link {
 
 /** The origin of the requests with which a server replicates from a datacenter. */
 export const replicationOrigin = (host: LinkHost, datacenter: string): Origin => ({
-  asker: host.replicationToken(datacenter),
+  token: host.replicationToken(datacenter),
   datacenter,
 });
 

@@ -1,6 +1,6 @@
 // Blocking queries: https://developer.hashicorp.com/consul/api-docs/features/blocking
 // A query whose answer is not newer than the client's index waits for a change to what it read, for a change to the
-// asker's rights, or for its deadline. It is authorized again each time that it runs.
+// token's rights, or for its deadline. It is authorized again each time that it runs.
 // The wait is capped at `max_query_time` in `http/wait-limit.ts`.
 import type { Timer, Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
@@ -154,8 +154,8 @@ function computed<A, R>(
   const answer = (_value: unknown): SharedRead<R> => (isReplaced ? asReplaced(shared) : shared);
   if (work.isDone) return answer(work.value);
   const turns = turnsOf(timers);
-  const { endpoint, asker, source, isReceived } = request;
-  const owner = { asker, name: endpoint.name, onGone: onGoneOf(request) };
+  const { endpoint, token, source, isReceived } = request;
+  const owner = { token, name: endpoint.name, onGone: onGoneOf(request) };
   // DNS and the agent's own work never wait for a place. The DNS of another agent arrives as `health.service`.
   const isUrgent = source === undefined || (isReceived === true && endpoint.name === "health.service");
   const isLarge = !isUrgent && (shared.weight ?? 1) >= weightOfRows(turns.rowsMax);

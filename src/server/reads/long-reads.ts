@@ -12,11 +12,11 @@ export class LongReads {
   readonly #known = new TwoGenerationCache<string, { skips: number }>(READS_MAX);
 
   /** Returns what `read` does, which is null if it is long. A read that has just been long is not tried. */
-  attempt<A, R, T>({ endpoint, args, asker }: QueryRequest<A, R>, read: () => T | null): T | null {
+  attempt<A, R, T>({ endpoint, args, token }: QueryRequest<A, R>, read: () => T | null): T | null {
     const shared = endpoint.key(args);
     if (shared === null) return read();
     // A token that sees few of the keys scans only those.
-    const key = `${asker} ${shared}`;
+    const key = `${token} ${shared}`;
     const known = this.#known.get(key);
     if (known !== undefined && known.skips++ < SKIPS_MAX) return null;
     const answer = read();

@@ -1,5 +1,5 @@
 // Caches the unfiltered answers of queries until their data changes. A thousand clients that watch one service cost one
-// query and one encoding for each change. `rpc/acl-gate.ts` filters the answers for each asker.
+// query and one encoding for each change. `rpc/acl-gate.ts` filters the answers for each token.
 import type { Rights } from "../../acl/rights.ts";
 import { CONSUL_INDEXES, widerIndexes } from "../../endpoint/consul-indexes.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
@@ -22,7 +22,7 @@ import { inPages } from "./lazy-list-pages.ts";
 declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer is fresh until its first deadline" }>;
 
 /**
- * Key characters per unit of weight. Keys count toward the cache's size, because even an asker without rights can make
+ * Key characters per unit of weight. Keys count toward the cache's size, because even a token without rights can make
  * a key as long as a whole request.
  */
 const KEY_CHARS_AN_ANSWER = 1024;
@@ -119,13 +119,13 @@ class WiderRead<R> extends CachedRead<R> {
 /** A wide read for one request alone. If the caller takes pages, its rows are read only as they are sent. */
 export function uncachedWide<A, R>(
   state: StateStore,
-  { endpoint, args, asker, read: options }: QueryRequest<A, R>,
+  { endpoint, args, token, read: options }: QueryRequest<A, R>,
   rights: Rights,
   turns: TurnScheduler,
 ): SharedRead<R> {
   const wide = endpoint.wide!;
   const lazy = options.takesRest === true ? endpoint.lazy?.(state, args, rights) : null;
-  const pages = lazy && inPages(lazy.value, endpoint.list, turns, { asker, name: endpoint.name });
+  const pages = lazy && inPages(lazy.value, endpoint.list, turns, { token, name: endpoint.name });
   // A lazy list holds one page, so it needs no place among the large reads.
   const rows = pages
     ? turns.rowsAtOnce
@@ -180,7 +180,7 @@ export class ReadCache {
     return this.#keep(key, new CachedRead(read, this.#weigh(read.value), key));
   }
 
-  /** Like `run`, for one asker's rights and without doing the work yet. Null if the query is small enough for `run`. */
+  /** Like `run`, for one token's rights and without doing the work yet. Null if the query is small enough for `run`. */
   wide<A, R>(
     state: StateStore,
     request: QueryRequest<A, R>,

@@ -143,7 +143,7 @@ export class Reads implements ServerPart {
     }
   }
 
-  /** A barrier is a billed write, and an asker without rights is shown nothing that it would protect. */
+  /** A barrier is a billed write, and a token without rights is shown nothing that it would protect. */
   #barrier(rightsOf: () => ReturnType<Gate["identify"]>): void {
     const { platform } = this.#host;
     if (platform.barrier === undefined) return;
@@ -204,7 +204,7 @@ export class Reads implements ServerPart {
     const { blocking, server } = this.#host;
     const shared = await this.confirmed(
       () => blocking.query(request),
-      () => server.gate.identify(server.gate.effective(request, server.state).asker),
+      () => server.gate.identify(server.gate.effective(request, server.state).token),
     );
     if (request.read.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);
     return confirmAfterWait(request, shared, (again) => this.#consistent(again));

@@ -1,7 +1,7 @@
 // A view of a map whose scans pass over all but some ranges of keys, without reading what lies between.
 //
 // A scan also yields one key from outside the ranges, if there is one. So the caller's usual filter still notices that
-// something is hidden. This view only saves work: it is that filter which decides what an asker sees.
+// something is hidden. This view only saves work: it is that filter which decides what a token sees.
 import type { OrderedMap, OrderedMapView } from "./ordered-map.ts";
 
 /** The keys from `from` up to but not including `to`. Null is the end of the map. */

@@ -59,8 +59,8 @@ withAcl("a token with acl:read sees no secrets, even in answers that are cached"
   });
   const method = { Name: "k", Type: "kubernetes", Config: { Host: "h", serviceaccountjwt: "a.b.c" } };
   await agent.agent.server.write({ type: "acl.auth-method-set", method });
-  for (const asker of [ROOT, token, ROOT]) {
-    const as = { token: asker };
+  for (const given of [ROOT, token, ROOT]) {
+    const as = { token: given };
     for (const read of [
       acl.token.list(as),
       acl.token.read(id, as),
@@ -68,10 +68,10 @@ withAcl("a token with acl:read sees no secrets, even in answers that are cached"
       acl.authMethod.read("k", as),
     ]) {
       const text = JSON.stringify((await read).value);
-      assert.equal(text.includes("<hidden>"), asker === token);
+      assert.equal(text.includes("<hidden>"), given === token);
       assert.equal(
         [ROOT, token, "a.b.c"].some((secret) => text.includes(secret)),
-        asker === ROOT,
+        given === ROOT,
       );
     }
   }

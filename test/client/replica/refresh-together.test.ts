@@ -100,7 +100,7 @@ for (const [what, reply] of Object.entries({
     assert.equal((await it.busy(70)).filter((path) => path === "/v1/batch").length, 2);
   });
 
-withWorld("one replica's error or size does not spoil a batch, and other askers stay apart", async (it) => {
+withWorld("one replica's error or size does not spoil a batch, and other tokens stay apart", async (it) => {
   const { agent, client, clock, asked, value } = it;
   const round = async (): Promise<string[]> => {
     await clock.advance(6000);

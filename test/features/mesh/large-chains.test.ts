@@ -117,8 +117,8 @@ test("a large chain is built once for all tokens, and only its own entries outda
     await speakHttp(agent);
     await during(agent, write(agent, "resolver", "big", failover(1000)));
     await during(agent, write(agent, "router", "big", routes(names(1000).map(() => ({})))));
-    const ask = async (asker: string) => {
-      const request = newRequest(discoveryChain, REQUEST, { asker, datacenter: "" }, READ_STALE);
+    const ask = async (token: string) => {
+      const request = newRequest(discoveryChain, REQUEST, { token, datacenter: "" }, READ_STALE);
       return during(agent, Promise.resolve(agent.agent.route.query(request)));
     };
     const reader = await newToken(agent, `service "big" { policy = "read" }`);

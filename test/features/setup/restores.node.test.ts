@@ -161,7 +161,7 @@ test("a token that is deleted during a restore stays deleted, at every moment of
   for (let delayMs = 0; delayMs < 12; delayMs++) {
     const { AccessorID, SecretID } = await ok(leader, "PUT acl/token", {});
     const { serverRole, server } = leader.running.agent;
-    const restoring = serverRole.restore(server.snapshot().chunks(), { asker: ROOT, datacenter: "" }, { mode: "keep" });
+    const restoring = serverRole.restore(server.snapshot().chunks(), { token: ROOT, datacenter: "" }, { mode: "keep" });
     await cluster.advance(delayMs);
     const [, deleted] = await cluster.run(Promise.all([restoring, send(leader, `DELETE acl/token/${AccessorID}`)]));
     assert.equal(deleted.status, 200);
@@ -173,7 +173,7 @@ test("a token that is deleted during a restore stays deleted, at every moment of
 test("only a leader that has caught up judges what a restore does to access", async (t) => {
   const { serverRole, server } = (await datacenter(t, "init")).agent.running.agent;
   const restore = (isDryRun: boolean) =>
-    serverRole.restore(server.snapshot().chunks(), { asker: "", datacenter: "" }, { isDryRun });
+    serverRole.restore(server.snapshot().chunks(), { token: "", datacenter: "" }, { isDryRun });
   const elected = t.mock.getter(server, "leading", () => false);
   for (const isDryRun of [true, false]) await assert.rejects(restore(isDryRun), { code: "not-leader" });
   elected.mock.restore();

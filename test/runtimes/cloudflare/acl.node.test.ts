@@ -1,4 +1,4 @@
-// ACLs in workerd: which secret opens what, and that replicas and DNS obey the asker. Sleep, expiry and deployments are
+// ACLs in workerd: which secret opens what, and that replicas and DNS obey the token. Sleep, expiry and deployments are
 // in test/runtimes/cloudflare/acl.slow.ts.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";

@@ -141,8 +141,8 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
     // A Worker that is still loading can miss its first ping.
     await eventuallyWorks("the link is up", async () => (await acl.status(SECRET, "/v1/kv/a?dc=far")) === 404);
     await acl.manage("/v1/kv/a?dc=far", 1);
-    for (const asker of ["", "anonymous", "unknown"])
+    for (const given of ["", "anonymous", "unknown"])
       for (const path of ["/v1/kv/a?dc=far", "/dns-query?name=consul.service.far.consul"])
-        assert.equal(await acl.status(asker, path), 403);
+        assert.equal(await acl.status(given, path), 403);
   });
 });

@@ -64,8 +64,8 @@ test("a Worker chooses the replica region nearest to the client", () => {
     [all, undefined, "weur"],
     [["enam", "apac"], at("52.5", "13.4"), "enam"],
   ];
-  for (const [regions, asker, expected] of table)
-    assert.equal(nearestRegion(regions, asker), expected, JSON.stringify(asker));
+  for (const [regions, token, expected] of table)
+    assert.equal(nearestRegion(regions, token), expected, JSON.stringify(token));
 });
 
 test("a Worker routes a stale read to the nearest replica or datacenter, and reports invalid settings", async () => {

@@ -400,7 +400,7 @@ test("a restored secondary datacenter immediately drops entries that the primary
     await ask(cluster, node, "DELETE", "/v1/config/service-defaults/a");
     await untilEntries(cluster, "dc2", "");
     await cluster.advance(1000);
-    await cluster.run(node.running!.agent.serverRole.restore(snapshot, { asker: "" }));
+    await cluster.run(node.running!.agent.serverRole.restore(snapshot, { token: "" }));
     await cluster.until(() => entries(cluster, "dc2") === "", "the entry is gone again", 2000);
   });
 });

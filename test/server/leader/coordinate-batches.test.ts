@@ -21,7 +21,7 @@ async function withNodes(count: number, body: (agent: TestAgent) => Promise<void
 /** Sends a node's coordinate as its own agent does, or as a client of that agent at `remoteAddress`. */
 async function send({ agent }: TestAgent, Node: string, Height: number, remoteAddress = "", more = {}): Promise<void> {
   const Coord = { ...ORIGIN, Height } as Coordinate;
-  const origin = { asker: "", datacenter: "", source: { remoteAddress, agentName: Node } };
+  const origin = { token: "", datacenter: "", source: { remoteAddress, agentName: Node } };
   await agent.route.command(newRequest(coordinateUpdate, [{ Node, Segment: "", Coord, ...more }], origin));
 }
 

@@ -159,7 +159,7 @@ export class Disasters {
     expect(store.hash() === wanted.store.hash(), "the empty datacenter hides the old backup");
     const index = await indexAfterRestore(contents.archive(), found, store.lastIndex);
     const restoring = world.leader!.running!.agent.serverRole.restore(stateToRestore(store.snapshot(), index), {
-      asker: "",
+      token: "",
       datacenter: "",
     });
     restoring.catch((error: unknown) => old.found(REBUILDS, String(error)));

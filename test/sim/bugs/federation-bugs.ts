@@ -100,8 +100,8 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "a prepared query takes what another datacenter had when it was last asked",
     edit(
       "agent/serving/prepared-query-failover.ts",
-      "  return ({ query, connect, stale }, asker) => {\n",
-      "  const kept = new Map<string, readonly InstanceHealth[]>();\n  return ({ query, connect, stale }, asker) => {\n",
+      "  return ({ query, connect, stale }, token) => {\n",
+      "  const kept = new Map<string, readonly InstanceHealth[]>();\n  return ({ query, connect, stale }, token) => {\n",
     ),
     edit(
       "agent/serving/prepared-query-failover.ts",

@@ -133,7 +133,7 @@ export const replicatedRestore: Directed = {
     if (!(await write("new"))) return false;
     const warning = await preview(script, leader);
     let isRestored = false;
-    void serverRole.restore(snapshot, { asker: "", datacenter: "" }).then(() => (isRestored = true));
+    void serverRole.restore(snapshot, { token: "", datacenter: "" }).then(() => (isRestored = true));
     if (!(await script.until(() => isRestored, 10_000))) return false;
     await script.pass(10_000);
     const undone = prefixes.filter((prefix) => keysOf(second, prefix) !== "x=old");

@@ -161,18 +161,18 @@ export class Failovers extends Clients {
 
   async #execute(): Promise<void> {
     const { sim } = this;
-    const asker = this.pick(this.#places).world;
-    const own = this.random.below(4) === 0 ? this.pick(this.#places).world : asker;
+    const token = this.pick(this.#places).world;
+    const own = this.random.below(4) === 0 ? this.pick(this.#places).world : token;
     const query = this.pick(QUERIES);
     const isStale = this.random.below(3) === 0;
-    const agent = this.pick(asker.nodes);
+    const agent = this.pick(token.nodes);
     const isMade = this.#made.has(`${own.datacenter} ${query.name}`);
     const calledMs = sim.now;
-    const target = `/v1/query/${query.name}/execute?${own === asker ? "" : `dc=${own.datacenter}`}${isStale ? "&stale" : ""}`;
+    const target = `/v1/query/${query.name}/execute?${own === token ? "" : `dc=${own.datacenter}`}${isStale ? "&stale" : ""}`;
     const outcome = await this.ask(agent, "GET", target);
     if (!isMade) return;
-    const what = `${agent.name} of ${asker.datacenter} at ${Math.round(calledMs)}: GET ${target}`;
-    const isWell = agent.up && this.#wellMs(calledMs, [asker.datacenter, own.datacenter]) >= WELL_MS;
+    const what = `${agent.name} of ${token.datacenter} at ${Math.round(calledMs)}: GET ${target}`;
+    const isWell = agent.up && this.#wellMs(calledMs, [token.datacenter, own.datacenter]) >= WELL_MS;
     const tookMs = sim.now - calledMs;
     if (typeof outcome === "string" || outcome.status !== 200) {
       // A stale answer may predate the query's creation.

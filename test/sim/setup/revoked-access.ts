@@ -106,7 +106,7 @@ export class RevokedAccess extends Clients {
     const agent = world.leader?.running?.agent;
     if (agent === undefined) return;
     const args = { state: snapshot, access: "" as const, isDryRun: false };
-    const request = newRequest(snapshotRestoreAccess, args, { asker: MANAGEMENT_TOKEN, datacenter: "" });
+    const request = newRequest(snapshotRestoreAccess, args, { token: MANAGEMENT_TOKEN, datacenter: "" });
     const restore = async () => agent.route.act(request);
     const restoring = restore()
       .then(({ Access: report }) => {

@@ -142,10 +142,10 @@ export async function startAgentProcess(
   };
   if (options.waits === false) return agent;
   // With ACLs on, the catalog may be hidden, so having a leader must do.
-  const asker = token ?? (config["acl"] === undefined ? undefined : "");
+  const given = token ?? (config["acl"] === undefined ? undefined : "");
   try {
     await within((options.installMs ?? 0) + WAIT_MS_MAX, "the agent is ready", async () => {
-      if (await isReady(agent.base, node, role === "client" || asker !== undefined, asker)) return true;
+      if (await isReady(agent.base, node, role === "client" || given !== undefined, given)) return true;
       if (child.exitCode !== null || child.pid === undefined) throw new Error(`the agent ended with ${child.exitCode}`);
       return false;
     });

@@ -87,9 +87,9 @@ const Checks = SILENT.map((name, at) => {
 });
 await put(agent, "agent/service/register", { Name: "silent", Checks });
 const outside = Buffer.from("\0\x01\x01\0\0\x01\0\0\0\0\0\0\x07outside\x04test\0\0\x01\0\x01", "latin1");
-const asker = createSocket("udp4");
+const token = createSocket("udp4");
 for (let round = 0; round < 40; round++) {
-  asker.send(outside, agent.ports["dns"], "127.0.0.1");
+  token.send(outside, agent.ports["dns"], "127.0.0.1");
   void fetch(`${agent.base}/v1/internal/ui/metrics-proxy/api/v1/query`).catch(() => {});
 }
 for (const name of [...SILENT, ...["join", "recursor", "statsd", "metrics", "hook"].map((use) => `silent-${use}.test`)])

@@ -145,7 +145,7 @@ export class Leading {
       this.#isStale = false;
       const loading = agent.config.connect.enabled ? loadRoutePatterns(agent.server.state) : null;
       if (loading !== null) await loading;
-      await turnsOf(timers).run(this.#whileCurrent(this.#compare()), { asker: "\0alerts", name: "alerts" });
+      await turnsOf(timers).run(this.#whileCurrent(this.#compare()), { token: "\0alerts", name: "alerts" });
       if (!this.#isStale && !this.#isStopped) this.#looked?.set(this.#wishes, timers.now);
     } catch (error) {
       log.error("failed to look for alerts: this is a bug", { error });

@@ -38,13 +38,13 @@ export interface AvailabilityAnswer {
   readonly availability: Availability;
   /** The nodes whose instances were counted. */
   readonly nodes: readonly string[];
-  /** Instances were left out, because the asker may not read them. */
+  /** Instances were left out, because the token may not read them. */
   readonly hasHidden: boolean;
 }
 
 const argsForm = record<AvailabilityArgs>({ service: text, node: text, id: text });
 
-/** Sums cannot be filtered afterwards, so the search itself leaves out what the asker may not read. */
+/** Sums cannot be filtered afterwards, so the search itself leaves out what the token may not read. */
 export const historyAvailability: SearchEndpoint<AvailabilityArgs, AvailabilityAnswer> = {
   kind: "query",
   name: "history.availability",

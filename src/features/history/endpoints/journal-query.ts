@@ -12,7 +12,7 @@ export interface SearchEndpoint<A, R> extends QueryEndpoint<A, R> {
     after?(args: A): number;
     /** @param rights those at the start of the search. `visible` still checks the result. */
     run(journal: JournalView, args: A, state: StateStore, rights: Rights): Promise<R>;
-    /** The result without the deleted and overwritten values of keys that the asker may not write. */
+    /** The result without the deleted and overwritten values of keys that the token may not write. */
     withoutOldValues(value: R, rights: Rights, state: StateStore): R;
   };
 }

@@ -130,7 +130,7 @@ function authorOf(by: Author): JournalAuthor {
 
 const seesAcls = (rights: Rights): boolean => rights.allows("acl", "", "read");
 
-/** Like a listing, the journal reveals keys that the asker did not name, so it needs the same permission. */
+/** Like a listing, the journal reveals keys that the client did not name, so it needs the same permission. */
 const listsKey = (rights: Rights, { Key }: KVEntry): boolean => seesKey(rights, Key) && rights.meets(toList(Key));
 
 const SEES: Record<RowKind, (rights: Rights, record: never) => boolean> = {
@@ -187,7 +187,7 @@ export function visibleRow<R extends JournalRow>(
   }) as R;
 }
 
-/** True if the asker must not have this value under `journal.old_values = "write"`. */
+/** True if the token must not have this value under `journal.old_values = "write"`. */
 export function isGuarded(key: string, value: Uint8Array, rights: Rights, present: StateStore): boolean {
   if (rights.allows("key", key, "write")) return false;
   const entry = present.kvGet(key).value;

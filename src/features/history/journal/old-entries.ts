@@ -52,7 +52,7 @@ export class EntryReads {
     const rights = this.#rights;
     if (rights === null) return void this.#taken.set(entry, isNamed || this.#taken.get(entry) === true);
     const sees = entryNeeds(entry.Kind, entry.Name, "read").every((need) => rights.meets(need));
-    // A list leaves out what the asker may not read, but an intention is also shown to its source.
+    // A list leaves out what the token may not read, but an intention is also shown to its source.
     const isShown = isNamed || sees || (!this.#listsEntries && seesSource(entry, rights));
     if (!isShown || !isGuardedEntry(entry, rights, this.#present)) return;
     const what = sees ? JSON.stringify(`${entry.Kind}/${entry.Name}`) : "a config entry";

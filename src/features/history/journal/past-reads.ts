@@ -1,6 +1,6 @@
 // Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. An empty query first
 // takes the ordinary read path, which handles consistency and blocking. After the journal is read, the gate checks the
-// asker's rights again.
+// token's rights again.
 import { ALL_RIGHTS, type Rights, toWrite } from "../../../acl/rights.ts";
 import { anyToken, everything, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { seesKey } from "../../../endpoint/acl-filter.ts";
@@ -39,7 +39,7 @@ const ADMITTED = Symbol("admitted");
 /** A follower that lags forwards the query by its name, and so gets the leader's complete answer. */
 const isFromLeader = <R>(answer: Answer<unknown>): answer is Answer<R> => answer.shared.read.value !== ADMITTED;
 
-/** Askers share a store of the past, so it has the secrets of all old registrations or of none. */
+/** Tokens share a store of the past, so it has the secrets of all old registrations or of none. */
 const writesCatalog = (rights: Rights): boolean =>
   (["node", "service"] as const).every((resource) => rights.meets({ ...toWrite(resource, ""), scope: "prefix" }));
 
@@ -110,7 +110,7 @@ export class PastReads {
       return await search.run(journal, args, isUnseen ? server.state.empty : server.state, rights);
     };
     const value = await (search.after === undefined
-      ? this.#inTurn("search", request.asker, caller, run)
+      ? this.#inTurn("search", request.token, caller, run)
       : this.#page(after, run));
     await server.gate.load(request);
     const shared = server.gate.read(request, server.state, {
@@ -145,7 +145,7 @@ export class PastReads {
     }
     const turns = turnsOf(this.#host.timers);
     // The answer is made in the same place as the store, so that only one such store exists at a time.
-    const shared = await this.#inTurn("at", request.asker, caller, async () => {
+    const shared = await this.#inTurn("at", request.token, caller, async () => {
       const past = await this.#storeAt(
         at,
         {
@@ -171,14 +171,14 @@ export class PastReads {
             : null,
       });
       return await soon(turns, caller.whileThere(this.#answered(past, wanted, read, entries)), {
-        asker: request.asker,
+        token: request.token,
         name: endpoint.name,
       });
     });
     return { ...answer, index: shared.read.index, shared };
   }
 
-  /** Does a read's work, unless it needs a value that the journal lacks or that the asker may not have. */
+  /** Does a read's work, unless it needs a value that the journal lacks or that the token may not have. */
   *#answered<R>(
     past: PastStore,
     { hasValues }: PastRead,
@@ -282,7 +282,7 @@ export class PastReads {
   }
 
   /** Runs a read when it has its turn. A caller that leaves gives up its place in the queue. */
-  async #inTurn<T>(kind: "search" | "at", asker: string, caller: Caller, read: () => Promise<T>): Promise<T> {
+  async #inTurn<T>(kind: "search" | "at", token: string, caller: Caller, read: () => Promise<T>): Promise<T> {
     caller.check();
     const places = (this.#places[kind] ??= new WorkPlaces({
       running: [1, 1],
@@ -290,7 +290,7 @@ export class PastReads {
       refusal: "Too many reads of the past are waiting at this server: try again",
     }));
     const started = new Promise<void>((resolve) => (caller.interrupt = resolve));
-    const leave = places.take(started, { asker, start: caller.interrupt });
+    const leave = places.take(started, { token, start: caller.interrupt });
     try {
       await started;
       caller.check();
@@ -330,7 +330,7 @@ class Caller {
   }
 }
 
-/** The journal for an asker without any right, who must not cost its files. */
+/** The journal for a token without any right, who must not cost its files. */
 const blank = (index: number, nowMs: number): JournalView => ({
   start: { index: 0, atMs: 0 },
   index,

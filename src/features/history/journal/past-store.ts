@@ -39,7 +39,7 @@ export interface PastScope {
   readonly allowsGaps?: boolean;
   /** The read can do with `kvPrefixSnapshot`, so the keys that have not changed need not be copied. */
   readonly onlyScans?: boolean;
-  /** The keys that the asker may read, if the others need not be scanned. */
+  /** The keys that the token may read, if the others need not be scanned. */
   readonly readable?: readonly KeySpan[] | undefined;
   /** Old nodes, services and checks lose their secrets. */
   readonly hidesSecrets?: boolean;

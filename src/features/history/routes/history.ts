@@ -201,7 +201,7 @@ async function undoKeys(c: Context): Promise<Reply> {
   // Only the leader can tell whether a missing key has changed.
   if (isLater ? await hasChanged(c, range, cas) : now.index !== cas && now.entries.length > 0) return c.reply(false);
   const writes = await soon(turnsOf(c.agent.timers), undoWrites(now.entries, then), {
-    asker: c.asker,
+    token: c.token,
     name: historyUndo.name,
   });
   if (isLater && overwritesNewer(writes, now.entries, cas)) return c.reply(false);

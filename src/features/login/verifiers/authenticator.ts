@@ -21,7 +21,7 @@ export class Authenticator {
 
   /**
    * Checks a method before it is stored: its configuration, its static keys, its discovery document, and that this
-   * runtime can use its CA certificate. This may send a request, so the asker's rights must be checked first.
+   * runtime can use its CA certificate. This may send a request, so the token's rights must be checked first.
    * @throws OperationalError `refused`
    */
   async check(method: MethodDefinition): Promise<void> {

@@ -25,7 +25,7 @@ const loadBuilders = lazy(() => import("../xds/resources/unobeyed.ts"));
 const judged = new WeakMap<object, XdsProblem[]>();
 
 const inTurns = <T>(timers: Timers, work: Work<T>): T | Promise<T> =>
-  soon(turnsOf(timers), work, { asker: "", name: "xds.unobeyed" });
+  soon(turnsOf(timers), work, { token: "", name: "xds.unobeyed" });
 
 /** Warns of what sidecars will not obey in an entry that was just written. */
 export async function logUnobeyed(log: Logger, entry: ConfigEntryInput, timers: Timers): Promise<void> {
@@ -55,7 +55,7 @@ async function rowsOf({ timers }: Agent, subjects: readonly Subject[]): Promise<
   return rows.sort(denyingFirst).slice(0, ROWS_MAX);
 }
 
-/** A row that the asker may not read keeps only its kind and its worst effect, so that it is no pass. */
+/** A row that the token may not read keeps only its kind and its worst effect, so that it is no pass. */
 const visible = (rows: Row[], rights: Rights): Row[] =>
   rows.map(({ Needs = [], ...row }) =>
     Needs.every((need) => rights.meets(need))

@@ -24,7 +24,7 @@ const SURVEYS_MAX = 8;
 const maySee = (rights: Rights, { Service }: { Service: string }): boolean =>
   Service === "" || seesService(rights, Service);
 
-/** A service that the client serves or follows, and that the asker may not read. */
+/** A service that the client serves or follows, and that the token may not read. */
 const hiddenIn = (rights: Rights, { Service, Chains, InstancesOf = [] }: XdsClient): string | undefined =>
   [Service, ...Chains.map((chain) => chain.Service), ...InstancesOf].find((name) => !maySee(rights, { Service: name }));
 
@@ -73,7 +73,7 @@ export const xdsReport: AgentAction<{ ticket: string; report: ServiceReport }, v
 };
 
 /**
- * Asks a member to report to the leader. A member cannot tell who calls it, and must not learn the asker's token. So
+ * Asks a member to report to the leader. A member cannot tell who calls it, and must not learn the request's token. So
  * the call has no token and its reply has no data.
  */
 export const xdsAsk: AgentAction<{ ticket: string; service: string }, void> = {

@@ -142,7 +142,7 @@ const pairOf = (row: Intention): ServicePair => ({
   peer: row.SourcePeer,
 });
 
-/** True if the asker may read the intention. */
+/** True if the token may read the intention. */
 export const seesIntention = (rights: Rights, row: Intention): boolean => rights.meets(readNeed(pairOf(row)));
 
 /** Implements `denied`. As in Consul, the error names no service, or a lookup by ID would reveal the name. */

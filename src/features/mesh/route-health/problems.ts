@@ -1,4 +1,4 @@
-// Reduces the chains to their causes, as one asker may see them. A cause is a place, however many routes lead to it.
+// Reduces the chains to their causes, as one token may see them. A cause is a place, however many routes lead to it.
 import { type Rights, toRead } from "../../../acl/rights.ts";
 import { entry } from "../../../causes/catalog.ts";
 import { byName } from "../../../causes/words.ts";
@@ -25,7 +25,7 @@ export interface RouteQuestion {
   readonly service?: string;
 }
 
-/** All problems, the worst first. `isPartial` says that the asker may not read some routed service. */
+/** All problems, the worst first. `isPartial` says that the token may not read some routed service. */
 export interface RouteProblems {
   readonly problems: RouteProblem[];
   readonly isPartial: boolean;
@@ -118,7 +118,7 @@ function witness(state: StateStore): (instances: Instances) => boolean {
     (alerted ??= new Set(state.alerts().map(alertKey))).has(alertKey({ Kind: "service", Name: service }));
 }
 
-/** Whether the asker may read all instances of a service. */
+/** Whether the token may read all instances of a service. */
 function seer(rights: Rights): (instances: Instances) => boolean {
   const seesNodes = rights.meets({ ...toRead("node"), scope: "prefix" });
   const known = new Map<Instances, boolean>();

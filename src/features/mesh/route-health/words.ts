@@ -12,9 +12,9 @@ import type { Instances, Lack } from "./instances.ts";
  */
 export type Outcome = "failing" | "planned" | "failover" | "doubtful" | "elsewhere" | "hidden" | "absent";
 
-/** What one asker can tell in this datacenter. */
+/** What one token can tell in this datacenter. */
 export interface View {
-  /** Whether the asker may read a service's instances. */
+  /** Whether the token may read a service's instances. */
   readonly sees: (instances: Instances) => boolean;
   /** Whether a place is in a datacenter that this one does not know. */
   readonly isLost: (stop: Stop) => boolean;

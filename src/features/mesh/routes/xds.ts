@@ -118,7 +118,7 @@ async function endpoints(c: Context): Promise<Reply> {
     groups.push({ id: service, instances: read.value });
   }
   const onGone = c.request.onGone.bind(c.request);
-  const owner = { asker: c.asker, name: "polled endpoints", onGone };
+  const owner = { token: c.token, name: "polled endpoints", onGone };
   const response = await failsIfGone(soon(turnsOf(c.agent.timers), responseOf(groups), owner), onGone);
   if (response.version_info === VersionInfo) return reply(304, [], "");
   return isHuge(response) ? inParts(c, response, []) : c.reply(response);

@@ -72,7 +72,7 @@ function startHost(agent: Agent, wire: Wire): Host {
   tokens.onChange((kind) => {
     if (kind !== "default") return;
     for (const session of sessions)
-      if (session.client?.usesDefaultToken === true && session.client.token.asker !== tokens.default)
+      if (session.client?.usesDefaultToken === true && session.client.token.token !== tokens.default)
         session.end("unavailable", "The agent's default token has changed");
   });
   agent.add({

@@ -75,7 +75,7 @@ class Passage<T> {
     let via: string | null = isLocal ? "" : null;
     for (;;) {
       if (via !== null) {
-        const reply = await this.#relay({ asker: request.asker, datacenter: via });
+        const reply = await this.#relay({ token: request.token, datacenter: via });
         if (via === "") migration.isInFront = reply !== null;
         if (reply !== null) return request.convert(reply);
       }

@@ -1,4 +1,4 @@
-// A server's side of the front. It sends a request to Consul with the asker's token, and returns the reply only if
+// A server's side of the front. It sends a request to Consul with the request's token, and returns the reply only if
 // Consul was the source of truth for the whole time.
 import { ANONYMOUS_SECRET_ID } from "../../../acl/builtin.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
@@ -57,7 +57,7 @@ export class Relay {
   }
 
   /** See `MigrationServer`. */
-  async read(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
+  async read(call: ConsulCall, token: string): Promise<ConsulReply | null> {
     const agent = this.#agent;
     const target = targetOf(call);
     if (call.method !== "GET") throw malformedCall();
@@ -65,7 +65,7 @@ export class Relay {
     if (!isStale && recordOf(agent).Phase === "switching") await this.#changes.untilChange(HELD_MS);
     const record = recordOf(agent);
     if (record.Phase !== "front" && !(isStale && record.Phase === "switching")) return null;
-    const reply = await this.#get(target, this.#tokenOf(asker), record);
+    const reply = await this.#get(target, this.#tokenOf(token), record);
     if (reply === null) return null;
     // A server that is cut off may have missed the switch, so its own last contact counts too.
     const ageMs = Math.round(agent.server.reads.lastContactMs);
@@ -76,7 +76,7 @@ export class Relay {
   }
 
   /** See `MigrationServer`. */
-  async write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
+  async write(call: ConsulCall, token: string): Promise<ConsulReply | null> {
     const agent = this.#agent;
     const target = targetOf(call);
     // The agent leaves such a write to the store. Consul must never get it, whoever calls.
@@ -96,7 +96,7 @@ export class Relay {
     if (!agent.server.leading) throw notLeader();
     const record = recordOf(agent);
     if (this.#isPaused || record.Phase !== "front") return null;
-    const write = this.#write({ ...call, target: target.text }, this.#tokenOf(asker), record.Epoch);
+    const write = this.#write({ ...call, target: target.text }, this.#tokenOf(token), record.Epoch);
     this.#writes.add(write);
     try {
       return await write;
@@ -123,10 +123,10 @@ export class Relay {
   }
 
   /** Never empty with ACLs on, because the Consul agent would then use its own default token. */
-  #tokenOf(asker: string): string {
-    if (!this.#agent.gate.isOn || asker === "") return ANONYMOUS_SECRET_ID;
-    if (!/^[\x21-\x7e]+$/.test(asker)) throw aclNotFound();
-    return asker;
+  #tokenOf(token: string): string {
+    if (!this.#agent.gate.isOn || token === "") return ANONYMOUS_SECRET_ID;
+    if (!/^[\x21-\x7e]+$/.test(token)) throw aclNotFound();
+    return token;
   }
 
   /** After `back`, no reply has an index below one that the store has reported. */

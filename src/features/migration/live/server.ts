@@ -72,13 +72,13 @@ export class ServerMigration implements MigrationServer, StepHost {
     this.#link.stop();
   }
 
-  read(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
-    return this.relay.read(call, asker);
+  read(call: ConsulCall, token: string): Promise<ConsulReply | null> {
+    return this.relay.read(call, token);
   }
 
-  async write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
+  async write(call: ConsulCall, token: string): Promise<ConsulReply | null> {
     try {
-      return await this.#write(call, asker);
+      return await this.#write(call, token);
     } catch (error) {
       const { timers, log } = this.#agent;
       if (this.#record.Phase === "front" && timers.now - this.#probedAtMs > PROBE_REST_MS) {
@@ -91,7 +91,7 @@ export class ServerMigration implements MigrationServer, StepHost {
     }
   }
 
-  async #write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
+  async #write(call: ConsulCall, token: string): Promise<ConsulReply | null> {
     const node = call?.node;
     if (
       typeof node === "string" &&
@@ -99,8 +99,8 @@ export class ServerMigration implements MigrationServer, StepHost {
       (await this.#leader?.members?.untilReady(node)) !== true
     )
       return null;
-    if (call?.method === "GET") return this.relay.read(call, asker);
-    const reply = await this.relay.write(call, asker);
+    if (call?.method === "GET") return this.relay.read(call, token);
+    const reply = await this.relay.write(call, token);
     // The agents' own routes check tokens against the copy, and a client may use a new token there at once.
     if (reply?.status === 200 && /^\/v1\/acl\/(?:token|policy|role|log|auth-method)/.test(call.target))
       await within(this.#agent.timers, REFRESH_MS, this.#leader?.refreshAcls() ?? Promise.resolve());

@@ -120,7 +120,7 @@ export async function ownQuery<A, R>(
   request: QueryRequest<A, R>,
   here: () => Answer<R> | Promise<Answer<R>>,
 ): Promise<Answer<R>> {
-  const { endpoint, args, read, asker, datacenter } = request;
+  const { endpoint, args, read, token, datacenter } = request;
   const translation = QUERIES.get(endpoint.name);
   if (translation === undefined) return here();
   const { filter, node } = args as { filter?: string; node?: string };
@@ -137,7 +137,7 @@ export async function ownQuery<A, R>(
   // Anti-entropy must not compare with what this machine's Consul agent left behind, because that is about to go.
   const call = { method: "GET", target: target.text, node: node === agent.config.nodeName ? node : undefined };
   return serveEither(agent, {
-    asker,
+    token,
     datacenter,
     call,
     startedMs: agent.timers.now,
@@ -153,11 +153,11 @@ export async function ownCommand<A, R>(
   request: CommandRequest<A, R>,
   here: () => R | Promise<R>,
 ): Promise<R> {
-  const { endpoint, args, asker, datacenter } = request;
+  const { endpoint, args, token, datacenter } = request;
   /** Returns null if the store has run the command. */
   const send = (call: ConsulCall): Promise<ConsulReply | null> =>
     serveEither<ConsulReply | null>(agent, {
-      asker,
+      token,
       datacenter,
       call: { ...call, node: agent.config.nodeName },
       startedMs: agent.timers.now,

@@ -129,7 +129,7 @@ export function* effectOf(
   return effect;
 }
 
-/** Groups the concerned tokens by their grants. The asker's comes first, so that no limit leaves it out. */
+/** Groups the concerned tokens by their grants. The request's own comes first, so that no limit leaves it out. */
 function* sortOut(
   proposal: Proposal,
   tokens: readonly AclToken[],

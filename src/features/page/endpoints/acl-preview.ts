@@ -27,26 +27,26 @@ export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
   gateway: { route: "/v1/internal/ui/acl-preview", alsoBlockedBy: "/v1/acl/tokens", values: null },
   needs: () => [toRead("acl")],
   async run({ config: { acl }, datacenter, server, route, platform, timers }, { draft, secondary }, request) {
-    const { asker, source } = request;
+    const { token, source } = request;
     if (!acl.enabled) throw aclsDisabled();
     const place = { datacenter, defaultPolicy: acl.defaultPolicy, enableKeyListPolicy: acl.enableKeyListPolicy };
     const primary = server.federation.elsewhere?.datacenter;
     if (primary !== undefined && !acl.enableTokenReplication && secondary === undefined)
-      return route.act(newRequest(aclPreview, { draft, secondary: place }, { asker, datacenter: primary, source }));
+      return route.act(newRequest(aclPreview, { draft, secondary: place }, { token, datacenter: primary, source }));
     if (!(await server.reads.isCurrent("default"))) throw noLeader();
     const nowMs = platform.wall();
     const isValid = ({ Local, ExpirationTime = Infinity }: AclToken): boolean =>
       ExpirationTime > nowMs && !(Local && secondary !== undefined);
-    const work = preview(server.state, draft, asker, secondary ?? place, isValid);
+    const work = preview(server.state, draft, token, secondary ?? place, isValid);
     const onGone = onGoneOf(request);
-    return failsIfGone(soon(turnsOf(timers), work, { asker, name: aclPreview.name, onGone }), onGone);
+    return failsIfGone(soon(turnsOf(timers), work, { token, name: aclPreview.name, onGone }), onGone);
   },
 };
 
 function* preview(
   state: StateStore,
   draft: AclDraft,
-  asker: string,
+  token: string,
   place: DatacenterSettings,
   isValid: (token: AclToken) => boolean,
 ): Work<AclPreview> {
@@ -56,7 +56,7 @@ function* preview(
     // These three reads share one step, so they see the same store.
     const proposal = proposalOf(state, draft);
     const tokens = state.aclTokens().value.filter(isValid);
-    const yours = state.aclTokenBySecret(asker || ANONYMOUS_SECRET_ID).value?.AccessorID ?? "";
+    const yours = state.aclTokenBySecret(token || ANONYMOUS_SECRET_ID).value?.AccessorID ?? "";
     return { ...checked, ...(yield* effectOf(proposal, tokens, yours, place)) };
   } catch (error) {
     if (!(error instanceof OperationalError) || error.code !== "refused") throw error;

@@ -1,5 +1,5 @@
 // The input of the web UI's summaries. Counts, tags and node names cannot be filtered after they are summed up, so an
-// asker's summaries are computed from the part of the catalog that it may see.
+// token's summaries are computed from the part of the catalog that it may see.
 import type { Rights } from "../../../acl/rights.ts";
 import { proxied } from "../../../endpoint/api-format.ts";
 import { seesInstance, seesService } from "../../../endpoint/acl-filter.ts";
@@ -50,7 +50,7 @@ export class CatalogView {
     return state.alsoOn({ value: new CatalogView(catalog, links), index: 1, topics: [] }, topics);
   }
 
-  /** Visits the instances that the asker may see. Returns true if anything is hidden from it. */
+  /** Visits the instances that the token may see. Returns true if anything is hidden from it. */
   *visitInstances(rights: Rights, visit: (instance: InstanceHealth) => void): Work<boolean> {
     let isFiltered = false;
     for (const instance of this.#catalog.instances()) {

@@ -153,7 +153,7 @@ function* listServices(
   return { value, isFiltered: hidesLinks || hidesInstances };
 }
 
-/** Counts the links whose both ends the asker may see, without spelling out each `*`. */
+/** Counts the links whose both ends the token may see, without spelling out each `*`. */
 function* countLinks(
   { gateways, typical }: GatewayLinks,
   rights: Rights,

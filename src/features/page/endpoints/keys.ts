@@ -8,7 +8,7 @@ import type { Lock } from "../../../state/reads/kv.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 
-/** A lock reveals the name of its key, so the asker must be allowed to list that name. */
+/** A lock reveals the name of its key, so the token must be allowed to list that name. */
 const visibleLocks = (locks: readonly Lock[], rights: Rights): readonly Lock[] =>
   keep(locks, ({ Key }) => seesKey(rights, Key) && rights.meets(toList(Key)));
 
@@ -35,7 +35,7 @@ const totalOf = (state: StateStore): Omit<KeyCounts, "Locks"> => ({
   ...(state.kvExpiringCount > 0 && { HasExpiring: true }),
 });
 
-/** How many keys and locks the asker may see. */
+/** How many keys and locks the token may see. */
 export const uiKeyCounts: QueryEndpoint<null, KeyCounts> = {
   kind: "query",
   name: "ui.key-counts",

@@ -9,12 +9,12 @@ import { OperationalError } from "../../../types/error.ts";
 const ASK_MS = 3000;
 
 /** A failure is told only by an agent that knows of another datacenter. */
-export async function askBrokenLinks(agent: Agent, asker: string): Promise<AgentFacts["BrokenLinks"]> {
+export async function askBrokenLinks(agent: Agent, token: string): Promise<AgentFacts["BrokenLinks"]> {
   const { config, route, timers, platform } = agent;
   const hasOthers = config.primaryDatacenter !== config.datacenter || (config.server && agent.datacenters().length > 1);
   if (config.server && !hasOthers) return undefined;
   try {
-    const asking = Promise.resolve(route.command(newRequest(federationStatus, null, askedBy(asker))));
+    const asking = Promise.resolve(route.command(newRequest(federationStatus, null, askedBy(token))));
     const { links } = await timers.within(
       ASK_MS,
       asking,

@@ -23,9 +23,9 @@ export const formatHoldUps: AgentAction<null, FormatHoldUp[]> = {
 };
 
 /** Undefined if the leader does not say. */
-export async function askFormat({ route, timers, lan }: Agent, asker: string): Promise<FormatHoldUp[] | undefined> {
+export async function askFormat({ route, timers, lan }: Agent, token: string): Promise<FormatHoldUp[] | undefined> {
   try {
-    const asking = Promise.resolve(route.act(newRequest(formatHoldUps, null, askedBy(asker))));
+    const asking = Promise.resolve(route.act(newRequest(formatHoldUps, null, askedBy(token))));
     return await timers.within(ASK_MS, asking, () => new OperationalError("timeout", "No answer from the leader"));
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;

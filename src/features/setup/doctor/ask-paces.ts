@@ -50,9 +50,9 @@ export const serverPace: AgentAction<null, Pace> = {
 };
 
 /** Those of this agent, and of the servers that it believes to be alive. A Worker is not asked. */
-export async function askPaces(agent: Agent, asker: string): Promise<AgentPace[]> {
+export async function askPaces(agent: Agent, token: string): Promise<AgentPace[]> {
   const { config, lan, network } = agent;
-  const request = newRequest(serverPace, null, { asker, datacenter: "" });
+  const request = newRequest(serverPace, null, { token, datacenter: "" });
   const ask = async (peer: Agent["lan"]["servers"][number]): Promise<AgentPace> => {
     const Node = lan.serverMembers.find(({ tags }) => tags.id === peer.id)?.name ?? peer.address;
     try {

@@ -24,7 +24,7 @@ async function ask(agent: Agent, { datacenter, address, token }: InvitedWorker):
   const { route, timers, platform } = agent;
   const worker = { Name: datacenter, Address: address };
   try {
-    const asking = Promise.resolve(route.command(newRequest(federationStatus, null, { asker: token, datacenter })));
+    const asking = Promise.resolve(route.command(newRequest(federationStatus, null, { token, datacenter })));
     const late = (): Error => new OperationalError("timeout", "No answer in time");
     const { links, acl, refused } = await timers.within(ASK_MS, asking, late);
     const [Broken] = brokenLinks(links, platform.wall()).filter(({ Kinds }) => Kinds.length > 0);

@@ -52,8 +52,8 @@ export const serverClock: AgentAction<null, number> = {
   run: ({ platform }) => platform.wall(),
 };
 
-function clocksOf({ config, platform, lan, network }: Agent, asker: string): Promise<ServerClock[]> {
-  const request = newRequest(serverClock, null, { asker, datacenter: "" });
+function clocksOf({ config, platform, lan, network }: Agent, token: string): Promise<ServerClock[]> {
+  const request = newRequest(serverClock, null, { token, datacenter: "" });
   const ask = async (peer: Agent["lan"]["servers"][number]): Promise<ServerClock> => {
     const Node = lan.pool.members.find(({ tags }) => tags.id === peer.id)?.name ?? peer.address;
     const clock = { Node, OffsetMs: 0, RoundTripMs: 0, Error: "" };
@@ -109,11 +109,11 @@ async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynce
 }
 
 /** A folder's name reveals keys, so it needs what a listing needs. */
-async function crowdedFolders(agent: Agent, asker: string): Promise<(string | null)[]> {
+async function crowdedFolders(agent: Agent, token: string): Promise<(string | null)[]> {
   const journal = agent.role.server?.store.recorder as Journal | null | undefined;
   const shown = new Set<string | null>();
   for (const folder of (await journal?.crowdedFolders()) ?? []) {
-    const state = await stateOf(agent, asker, [toRead("key", folder), toList(folder)]);
+    const state = await stateOf(agent, token, [toRead("key", folder), toList(folder)]);
     shown.add(state === "good" || state === "unused" ? folder : null);
     // Each further folder would wait for the token as long.
     if (state === "unknown") break;
@@ -126,7 +126,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
   name: "agent.doctor",
   load: loadIfItFits,
   needs: (_args, { config }) => [toRead("agent", config.nodeName)],
-  async run(agent, _args, { asker }) {
+  async run(agent, _args, { token }) {
     const { config, platform, tokens } = agent;
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
@@ -150,20 +150,20 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
       agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
-      clocksOf(agent, asker),
-      settingsOf(agent, asker),
+      clocksOf(agent, token),
+      settingsOf(agent, token),
       host?.usage?.(config.dataDir),
       reachOf(agent),
       askClusters(agent),
       addressFacts(agent),
-      askBrokenLinks(agent, asker),
+      askBrokenLinks(agent, token),
       askWorkers(agent),
-      askPaces(agent, asker),
+      askPaces(agent, token),
       askLostEntries(agent),
-      askFormat(agent, asker),
+      askFormat(agent, token),
     ]);
     const SetUpFor = await firstDatacenter(agent);
-    const CrowdedFolders = await crowdedFolders(agent, asker);
+    const CrowdedFolders = await crowdedFolders(agent, token);
     const { caFile } = config.tls.internalRpc;
     const isBehind = agent.role.server?.reads.catchUp.isDone === false;
     const shed = agent.shed.recent;
@@ -242,8 +242,8 @@ const factsByKey: AgentAction<null, AgentFacts> = {
   needs: noToken,
   async run(agent, args, request) {
     const settings = agent.config.tls.isManaged ? await agent.platform.blobs.read(FILES.settings) : null;
-    if (settings === null || !isSameSecret(request.asker, operatorKey(settings))) throw aclNotFound();
-    return agentFacts.run(agent, args, { ...request, asker: "" });
+    if (settings === null || !isSameSecret(request.token, operatorKey(settings))) throw aclNotFound();
+    return agentFacts.run(agent, args, { ...request, token: "" });
   },
 };
 
@@ -254,6 +254,6 @@ export const doctorRoutes: readonly RouteRow[] = [
     path: "/v1/agent/doctor",
     params: [],
     summary: "Reads the facts that `doctor` checks; not in Consul",
-    handle: (c) => c.replyOf(c.asker.startsWith(KEY_PREFIX) ? factsByKey : agentFacts, null),
+    handle: (c) => c.replyOf(c.token.startsWith(KEY_PREFIX) ? factsByKey : agentFacts, null),
   },
 ];

@@ -39,9 +39,9 @@ export const serverSettings: AgentAction<null, SharedSettings> = {
 };
 
 /** The settings of the servers that the agent believes to be alive. */
-export function settingsOf(agent: Agent, asker: string): Promise<ServerSettings[]> {
+export function settingsOf(agent: Agent, token: string): Promise<ServerSettings[]> {
   const { config, lan, network } = agent;
-  const request = newRequest(serverSettings, null, { asker, datacenter: "" });
+  const request = newRequest(serverSettings, null, { token, datacenter: "" });
   const ask = async (peer: Agent["lan"]["servers"][number]): Promise<ServerSettings> => {
     const member = lan.pool.members.find(({ tags }) => tags.id === peer.id);
     const server = { Node: member?.name ?? peer.address, ReadReplica: isReadReplica(member?.tags ?? {}), Error: "" };

@@ -1,5 +1,5 @@
 // The actions of a lock-out. Every agent loads this file, so the work is done elsewhere. Not in Consul.
-import { type Asker, type Need, toRead, toWrite } from "../../../acl/rights.ts";
+import { type TokenSecret, type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import type { LockOutFacts } from "../../../doctor/facts.ts";
@@ -37,8 +37,8 @@ export interface Follower {
 /** What a server from `init` can do. */
 export interface Rotator {
   survey(excluded: Excluded): Tally & { progress: Progress };
-  step(rotation: Rotation, asker: Asker): Promise<Tally>;
-  lockOut(request: LockOutRequest, asker: Asker): Promise<LockOutReport>;
+  step(rotation: Rotation, token: TokenSecret): Promise<Tally>;
+  lockOut(request: LockOutRequest, token: TokenSecret): Promise<LockOutReport>;
 }
 
 /** By agent. */
@@ -63,10 +63,10 @@ export const lockOutAction: AgentAction<LockOutRequest, LockOutReport> = {
   ...LOCAL_WRITE,
   name: "operator.lock-out",
   needs: () => LOCK_OUT_NEEDS,
-  run(agent, request, { asker, datacenter }) {
+  run(agent, request, { token, datacenter }) {
     if (datacenter !== "" && datacenter !== agent.datacenter)
       throw invalid(`Send this to a server of ${datacenter}, not to one of ${agent.datacenter}`);
-    return partOf(agent, rotators).lockOut(request, asker);
+    return partOf(agent, rotators).lockOut(request, token);
   },
 };
 
@@ -106,5 +106,5 @@ export const rotationStep: AgentAction<Rotation, Tally> = {
   gateway: { route: null, values: null },
   needs: () => LOCK_OUT_NEEDS,
   timeoutMs: STEP_MS,
-  run: (agent, rotation, { asker }) => partOf(agent, rotators).step(rotation, asker),
+  run: (agent, rotation, { token }) => partOf(agent, rotators).step(rotation, token),
 };

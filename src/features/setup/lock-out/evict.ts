@@ -1,6 +1,6 @@
 // What a lock-out removes beside the keys: tokens, invitations and membership. Each part can be repeated.
 import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
-import type { Asker } from "../../../acl/rights.ts";
+import type { TokenSecret } from "../../../acl/rights.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { aclTokenCreate, aclTokenDelete } from "../../../endpoint/acl/token-writes-and-bootstrap.ts";
 import { catalogDeregister } from "../../../endpoint/catalog.ts";
@@ -102,9 +102,14 @@ async function revealingKeys({ resolver, timers }: Agent, tokens: readonly AclTo
   return found;
 }
 
-async function run<A, R>({ route }: Agent, endpoint: CommandEndpoint<A, R>, args: A, asker: Asker): Promise<void> {
+async function run<A, R>(
+  { route }: Agent,
+  endpoint: CommandEndpoint<A, R>,
+  args: A,
+  token: TokenSecret,
+): Promise<void> {
   try {
-    await route.command(newRequest(endpoint, args, askedBy(asker)));
+    await route.command(newRequest(endpoint, args, askedBy(token)));
   } catch (error) {
     if (!(error instanceof OperationalError && error.code === "not-found")) throw error;
   }
@@ -126,13 +131,17 @@ export async function retryUntil(agent: Agent, what: string, attempt: () => Prom
 }
 
 /** Deletes the tokens and the invitations. */
-export async function revoke(agent: Agent, { tokens, invitations }: ExposedCredentials, asker: Asker): Promise<void> {
-  for (const { AccessorID } of tokens) await run(agent, aclTokenDelete, { id: AccessorID }, asker);
-  for (const id of invitations) await run(agent, invitationDelete, id, asker);
+export async function revoke(
+  agent: Agent,
+  { tokens, invitations }: ExposedCredentials,
+  token: TokenSecret,
+): Promise<void> {
+  for (const { AccessorID } of tokens) await run(agent, aclTokenDelete, { id: AccessorID }, token);
+  for (const id of invitations) await run(agent, invitationDelete, id, token);
 }
 
 /** Creates the new management token, unless it exists. */
-export function createNewToken(agent: Agent, node: string, SecretID: string, asker: Asker): Promise<void> {
+export function createNewToken(agent: Agent, node: string, SecretID: string, token: TokenSecret): Promise<void> {
   const draft = {
     AccessorID: "",
     SecretID,
@@ -151,25 +160,25 @@ export function createNewToken(agent: Agent, node: string, SecretID: string, ask
   let isCreated = false;
   return retryUntil(agent, "create the new management token", async () => {
     if (agent.server.state.aclTokenBySecret(SecretID).value !== null) return true;
-    if (!isCreated) await run(agent, aclTokenCreate, draft, asker);
+    if (!isCreated) await run(agent, aclTokenCreate, draft, token);
     isCreated = true;
     return false;
   });
 }
 
 /** Transfers leadership away from these nodes, which avoids an election later. */
-export function transferLeadershipFrom(agent: Agent, nodes: readonly string[], asker: Asker): Promise<void> {
+export function transferLeadershipFrom(agent: Agent, nodes: readonly string[], token: TokenSecret): Promise<void> {
   const { server } = agent;
   return retryUntil(agent, "find a leader among the other servers", async () => {
     if (server.leader === null) return false;
     if (!isAmong(nodes, server.group.nameOf(server.leader))) return true;
-    await run(agent, raftTransferLeader, null, asker);
+    await run(agent, raftTransferLeader, null, token);
     return false;
   });
 }
 
 /** Removes a node from the Raft group, the pools and the catalog. It must be cut off, or it would come back. */
-export function removeNode(agent: Agent, node: string, asker: Asker): Promise<void> {
+export function removeNode(agent: Agent, node: string, token: TokenSecret): Promise<void> {
   const { server, lan, wan, datacenter } = agent;
   const ids = new Set<string>();
   return retryUntil(agent, `remove ${node} from the members`, async () => {
@@ -181,9 +190,9 @@ export function removeNode(agent: Agent, node: string, asker: Asker): Promise<vo
     // A member that is leaving is forgotten once it is seen to have failed. The WAN pool takes a minute for that.
     if (member && member.status !== "leaving") await lan.pool.forceLeave(member.name, true);
     if (inWan && inWan.status !== "leaving") await wan?.forceLeave(inWan.name, true);
-    if (peer) await run(agent, raftRemovePeer, { id: peer.id, address: null }, asker);
+    if (peer) await run(agent, raftRemovePeer, { id: peer.id, address: null }, token);
     if (inCatalog)
-      await run(agent, catalogDeregister, { type: "catalog.deregister", node, serviceId: "", checkId: "" }, asker);
+      await run(agent, catalogDeregister, { type: "catalog.deregister", node, serviceId: "", checkId: "" }, token);
     return !(member || peer || inCatalog);
   });
 }

@@ -1,5 +1,5 @@
 // Runs a whole lock-out, on the server that was asked. It is not left to the leader, which may be the compromised node.
-import type { Asker } from "../../../acl/rights.ts";
+import type { TokenSecret } from "../../../acl/rights.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { serverTags } from "../../../agent/pool/member-tags.ts";
@@ -46,8 +46,13 @@ const named = ({ AccessorID, Description }: AclToken): NamedToken => ({ Accessor
 const queues = new WeakMap<object, Promise<unknown>>();
 
 /** It goes on if the caller goes away. A repeat waits for it. @throws OperationalError that says what to do. */
-export function lockOut(agent: Agent, signer: Signer, request: LockOutRequest, asker: Asker): Promise<LockOutReport> {
-  const done = Promise.resolve(queues.get(agent)).then(() => new LockOut(agent, signer, request, asker).run());
+export function lockOut(
+  agent: Agent,
+  signer: Signer,
+  request: LockOutRequest,
+  token: TokenSecret,
+): Promise<LockOutReport> {
+  const done = Promise.resolve(queues.get(agent)).then(() => new LockOut(agent, signer, request, token).run());
   queues.set(
     agent,
     done.catch(() => {}),
@@ -59,16 +64,16 @@ class LockOut {
   readonly #agent: Agent;
   readonly #signer: Signer;
   readonly #request: LockOutRequest;
-  #asker: Asker;
+  #token: TokenSecret;
   /** The other datacenters that take part. */
   readonly #others: string[] = [];
   readonly #skipped: LockOutReport["Skipped"][number][] = [];
 
-  constructor(agent: Agent, signer: Signer, request: LockOutRequest, asker: Asker) {
+  constructor(agent: Agent, signer: Signer, request: LockOutRequest, token: TokenSecret) {
     this.#agent = agent;
     this.#signer = signer;
     this.#request = request;
-    this.#asker = asker;
+    this.#token = token;
   }
 
   async run(): Promise<LockOutReport> {
@@ -78,8 +83,8 @@ class LockOut {
     const { keeper } = this.#signer;
     await keeper.catchUp(lan.servers.map(({ address }) => address).filter((each) => each !== serverAddress(config)));
     // The lock-out that this one waited for may have made the new token, and deleted the caller's.
-    if (hasNewToken(agent, this.#request)) this.#asker = NewToken;
-    await agent.route.act(newRequest(authorize, LOCK_OUT_NEEDS, askedBy(this.#asker)));
+    if (hasNewToken(agent, this.#request)) this.#token = NewToken;
+    await agent.route.act(newRequest(authorize, LOCK_OUT_NEEDS, askedBy(this.#token)));
     const { nodes, resumed } = planOf(agent, this.#request, this.#signer.rotationFor(true));
     const survey = await this.#survey(nodes);
     // Tokens and invitations that were made after its end must stay.
@@ -92,20 +97,20 @@ class LockOut {
       exposedCredentialsOf(agent, nodes, NewToken, ReplaceAuthority, reported);
     if (DryRun) return this.#report(nodes, survey.tallies, [await exposed()], Services);
 
-    await transferLeadershipFrom(agent, nodes, this.#asker);
+    await transferLeadershipFrom(agent, nodes, this.#token);
     // A compromised server would see a new token as long as it gets the log.
     const own = await exposedCredentialsOf(agent, nodes, "", ReplaceAuthority);
     const first = NewToken === "" ? own : withWorkers(agent, own);
     const cutOff = NewToken === "" ? [] : workerTokens(agent.server.state);
-    await revoke(agent, first, this.#asker);
+    await revoke(agent, first, this.#token);
     const rotation = resumed ?? (await this.#next(nodes, survey.generation + 1));
     log.warn("locking out", { nodes: nodes.join(","), datacenter, generation: rotation.generation });
     for (let { phase } = rotation; phase < PHASE.done; phase++) await this.#step({ ...rotation, phase });
-    await transferLeadershipFrom(agent, nodes, this.#asker);
+    await transferLeadershipFrom(agent, nodes, this.#token);
     if (NewToken !== "") await this.#switchToken();
     const rest = await exposed();
-    await revoke(agent, rest, this.#asker);
-    for (const node of nodes) await removeNode(agent, node, this.#asker);
+    await revoke(agent, rest, this.#token);
+    for (const node of nodes) await removeNode(agent, node, this.#token);
     const tallies = await this.#step({ ...rotation, phase: PHASE.done });
     for (const [Datacenter, Address] of new Map(cutOff.map((each) => [each.Datacenter, each.WorkerAddress])))
       await this.#keepListed({ Datacenter, Address });
@@ -122,7 +127,7 @@ class LockOut {
   }
 
   #act<A, R>(endpoint: ActionEndpoint<A, R, Agent>, args: A, datacenter: string): Promise<R> {
-    const request = newRequest(endpoint, args, { asker: this.#asker, datacenter });
+    const request = newRequest(endpoint, args, { token: this.#token, datacenter });
     return Promise.resolve().then(() => this.#agent.route.act(request));
   }
 
@@ -206,8 +211,8 @@ class LockOut {
   async #switchToken(): Promise<void> {
     const agent = this.#agent;
     const { Node, NewToken } = this.#request;
-    await createNewToken(agent, Node, NewToken, this.#asker);
-    this.#asker = NewToken;
+    await createNewToken(agent, Node, NewToken, this.#token);
+    this.#token = NewToken;
     const nobody = { datacenter: "", nodes: [] };
     for (const each of this.#others)
       await retryUntil(agent, `use the new token in ${each}`, () =>

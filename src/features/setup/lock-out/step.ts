@@ -1,5 +1,5 @@
 // Takes one datacenter through one phase of a rotation. A server adopts it, and tells each member to fetch it.
-import type { Asker } from "../../../acl/rights.ts";
+import type { TokenSecret } from "../../../acl/rights.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { isServer } from "../../../agent/pool/member-tags.ts";
@@ -50,7 +50,12 @@ export function survey(agent: Agent, keeper: RotationKeeper, excluded: Excluded)
 }
 
 /** See `rotationStep`. @throws OperationalError if too few servers follow, or another rotation has started. */
-export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotation, asker: Asker): Promise<Tally> {
+export async function step(
+  agent: Agent,
+  keeper: RotationKeeper,
+  rotation: Rotation,
+  token: TokenSecret,
+): Promise<Tally> {
   if (rotationForm(rotation) !== null || rotation.server === null) throw malformedCall();
   const own = keeper.rotation;
   const { id, phase } = rotation;
@@ -67,7 +72,7 @@ export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotat
   if (phase < PHASE.serversDrop) refuseWithoutQuorum(agent, rotation, servers);
   // A compromised server's management token worked here too, and no machine can join by an invitation of the old CA.
   if (phase === PHASE.serversDrop && rotation.retiring.length > 0 && rotation.datacenter !== agent.datacenter)
-    await revoke(agent, await exposedCredentialsOf(agent, [], "", true), asker);
+    await revoke(agent, await exposedCredentialsOf(agent, [], "", true), token);
   // This phase changes nothing on a client agent.
   const missed = phase === PHASE.serversDrop ? servers : [...servers, ...(await tell(false))];
   const listed = new Set(roster.map(({ node }) => node));

@@ -62,9 +62,9 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
       const Changed = changesBetween(mark.fingerprint, fingerprintOf(recovery));
       return { SavedMs: mark.savedMs, Changed, LosesBackup: losesBackup(mark.fingerprint, recovery), Secrets };
     },
-    issue(asker) {
+    issue(token) {
       // With ACLs off, or by a default policy, anybody has the right.
-      const accessorID = agent.gate.peek(asker)?.accessorId ?? "";
+      const accessorID = agent.gate.peek(token)?.accessorId ?? "";
       if (resolver === null || accessorID === "" || accessorID === ANONYMOUS_ACCESSOR_ID)
         throw new OperationalError("permission-denied", "Permission denied: the recovery file needs ACLs and a token");
       signer.refuseWhileClosed("conflict");

@@ -1,5 +1,5 @@
 // /v1/operator/recovery-file, which Consul does not have. Every agent loads this file, so the work is done elsewhere.
-import { type Asker, toRead, toWrite } from "../../../acl/rights.ts";
+import { type TokenSecret, toRead, toWrite } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { RecoveryFileFacts } from "../../../doctor/facts.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
@@ -17,7 +17,7 @@ export interface IssuedRecoveryFile {
 /** The leader's side of the file. */
 export interface RecoveryIssuer {
   status(): RecoveryFileFacts;
-  issue(asker: Asker): IssuedRecoveryFile;
+  issue(token: TokenSecret): IssuedRecoveryFile;
   confirm(fingerprint: string): Promise<true>;
 }
 
@@ -51,7 +51,7 @@ const issue: AgentAction<null, IssuedRecoveryFile> = {
   gateway: { route: null, values: null },
   isWrite: true,
   needs: () => [toWrite("acl")],
-  run: async (agent, _args, { asker }) => (await issuerOf(agent)).issue(asker),
+  run: async (agent, _args, { token }) => (await issuerOf(agent)).issue(token),
 };
 
 const confirm: AgentAction<string, true> = {

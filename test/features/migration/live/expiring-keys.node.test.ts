@@ -27,7 +27,7 @@ const passOn = (w: World, node: Node, [target, body]: [string, string]) =>
   w.cluster.run(
     Promise.resolve(
       node.running!.agent.route.act(
-        newRequest(migrationWrite, { method: "PUT", target, body: utf8(body) }, { asker: ROOT, datacenter: "" }),
+        newRequest(migrationWrite, { method: "PUT", target, body: utf8(body) }, { token: ROOT, datacenter: "" }),
       ),
     ),
   );

@@ -43,17 +43,17 @@ export class Feed {
   }
 
   /** Adds a stream to its token's feed. The stream is ended when the token stops being valid. */
-  join(asker: string, stream: TokenUser): TokenFeed {
-    let token = this.#tokens.get(asker);
-    if (token === undefined) this.#tokens.set(asker, (token = new TokenFeed(this.agent, asker)));
-    token.streams.add(stream);
-    return token;
+  join(token: string, stream: TokenUser): TokenFeed {
+    let feed = this.#tokens.get(token);
+    if (feed === undefined) this.#tokens.set(token, (feed = new TokenFeed(this.agent, token)));
+    feed.streams.add(stream);
+    return feed;
   }
 
-  leave(token: TokenFeed, stream: TokenUser): void {
-    if (!token.streams.delete(stream) || token.streams.size > 0) return;
-    token.stop();
-    this.#tokens.delete(token.asker);
+  leave(feed: TokenFeed, stream: TokenUser): void {
+    if (!feed.streams.delete(stream) || feed.streams.size > 0) return;
+    feed.stop();
+    this.#tokens.delete(feed.token);
   }
 
   /** Counts one more source or reading. @param count how many the token has. @throws LimitReached */

@@ -76,7 +76,7 @@ export class KeptClients {
         feed.leave(token, kept);
       },
     };
-    feed.join(token.asker, kept);
+    feed.join(token.token, kept);
     this.#kept.get(key)?.end();
     this.#kept.set(key, kept);
     client.owner = kept;
@@ -107,7 +107,7 @@ export class KeptClients {
 }
 
 /** Copies of one program ask for the same names, so one of them stands for all. */
-function keyOf({ asker }: TokenFeed, { proxy, sources }: ClientFeed): string {
+function keyOf({ token }: TokenFeed, { proxy, sources }: ClientFeed): string {
   const [first] = sources;
-  return JSON.stringify([asker, proxy?.key ?? [first!.key, sources.size]]);
+  return JSON.stringify([token, proxy?.key ?? [first!.key, sources.size]]);
 }

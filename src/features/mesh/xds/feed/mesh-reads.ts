@@ -101,11 +101,15 @@ function withTrustedJson(agent: Agent, user: ReadingUser, service: NodeService):
 }
 
 /** The mesh as one token sees it. */
-export function meshFor(feed: Pick<Feed, "agent" | "recent" | "canonical">, token: TokenFeed, user: ReadingUser): Mesh {
+export function meshFor(
+  feed: Pick<Feed, "agent" | "recent" | "canonical">,
+  tokenFeed: TokenFeed,
+  user: ReadingUser,
+): Mesh {
   const { agent, recent, canonical } = feed;
-  const { asker } = token;
+  const { token } = tokenFeed;
   const { route, config, datacenter: home } = agent;
-  const local = askedBy(asker);
+  const local = askedBy(token);
   const anybody = askedBy("");
   const query = <A, R, T>(
     about: string,
@@ -168,11 +172,11 @@ export function meshFor(feed: Pick<Feed, "agent" | "recent" | "canonical">, toke
         },
       })),
     names: {
-      domains: token.domains,
-      mayRead: (service) => token.rights?.meets(toRead("service", service)) === true,
+      domains: tokenFeed.domains,
+      mayRead: (service) => tokenFeed.rights?.meets(toRead("service", service)) === true,
       exists(service) {
         // The status must not list a name that is only tried.
-        const quiet = meshFor(feed, token, { use: user.use.bind(user), follows() {}, shows() {} });
+        const quiet = meshFor(feed, tokenFeed, { use: user.use.bind(user), follows() {}, shows() {} });
         const chain = quiet.chain(service);
         const found = quiet.instances({ service, datacenter: home, filter: "", connect: false });
         if (chain.state === "loading" || found.state === "loading") return null;
@@ -208,11 +212,11 @@ export function meshFor(feed: Pick<Feed, "agent" | "recent" | "canonical">, toke
         isRemote: (datacenter || home) !== home,
         async fetch(read) {
           const args = { service, filter, connect, tags: [], nodeMeta: [], near: "", passing: false };
-          const answer = await route.query(newRequest(healthService, args, { asker, datacenter }, read));
+          const answer = await route.query(newRequest(healthService, args, { token, datacenter }, read));
           const fetched = fetchedOf(answer, same);
           if (answer.shared.isFiltered !== true) return fetched;
           // Servers that cannot look the token up hide everything. A read that needs a right tells that apart.
-          const probe = newRequest(healthService, { ...args, connect: true }, { asker, datacenter });
+          const probe = newRequest(healthService, { ...args, connect: true }, { token, datacenter });
           try {
             if (fetched.value.length === 0) await route.query(probe);
           } catch (error) {
@@ -230,7 +234,7 @@ export function meshFor(feed: Pick<Feed, "agent" | "recent" | "canonical">, toke
         pollMs: QUERY_POLL_MS,
         async fetch(read) {
           const args = { idOrName, near: "", agent: config.nodeName, connect: true };
-          const answer = await executeQuery(route, newRequest(queryExecute, args, { asker, datacenter }, read), "");
+          const answer = await executeQuery(route, newRequest(queryExecute, args, { token, datacenter }, read), "");
           return fetchedOf(answer, (found) => ({
             Service: found.query.Service.Service,
             Datacenter: found.elsewhere?.datacenter || datacenter || home,
@@ -273,7 +277,7 @@ export function meshFor(feed: Pick<Feed, "agent" | "recent" | "canonical">, toke
         () => ({
           about: `the root certificates of ${datacenter || home}`,
           isRemote: (datacenter || home) !== home,
-          fetch: async (read) => fetchedOf(await readRoots(agent, { asker: "", datacenter }, read), same),
+          fetch: async (read) => fetchedOf(await readRoots(agent, { token: "", datacenter }, read), same),
         }),
         true,
       ),

@@ -24,7 +24,7 @@ export interface TokenUser {
 
 /** The part of the feed for one token. */
 export class TokenFeed {
-  readonly asker: string;
+  readonly token: string;
   readonly streams: Set<TokenUser> = new Set();
   readonly sources: Map<string, unknown> = new Map();
   readonly readings: Map<string, LiveReading<unknown>> = new Map();
@@ -43,9 +43,9 @@ export class TokenFeed {
   #followAgain: Timer | null = null;
   #loadAgain: Timer | null = null;
 
-  constructor(agent: Agent, asker: string) {
+  constructor(agent: Agent, token: string) {
     this.#agent = agent;
-    this.asker = asker;
+    this.token = token;
     this.#load();
     // No stream has joined yet, and a refusal may come at once.
     void Promise.resolve().then(() => this.#follow());
@@ -68,7 +68,7 @@ export class TokenFeed {
   #follow(): void {
     const agent = this.#agent;
     if (this.#isStopped) return;
-    this.#unfollow = agent.gate.follow(newRequest(authorize, [], askedBy(this.asker)), agent, (error) => {
+    this.#unfollow = agent.gate.follow(newRequest(authorize, [], askedBy(this.token)), agent, (error) => {
       if (error instanceof OperationalError && error.code === "permission-denied")
         for (const stream of Array.from(this.streams)) stream.end("unauthenticated", error.message);
       if (!this.#isStopped) this.#followAgain = agent.timers.after(RETRY_MS, () => this.#follow());
@@ -77,7 +77,7 @@ export class TokenFeed {
 
   #load(): void {
     if (this.#isStopped) return;
-    const rights = this.#agent.gate.identify(this.asker);
+    const rights = this.#agent.gate.identify(this.token);
     if (rights instanceof Promise) void rights.then((loaded) => this.#take(loaded));
     else this.#take(rights);
   }

@@ -1,4 +1,4 @@
-// What the object needs to know about askers. The agent's gate authorizes each request, but the Worker and the replicas
+// What the object needs to know about tokens. The agent's gate authorizes each request, but the Worker and the replicas
 // hold answers while the object sleeps. They must therefore be told which rights an answer was filtered for, and how
 // long those rights are valid.
 import { TokenRights } from "../../../src/agent/acl/token-rights.ts";
