@@ -131,10 +131,10 @@ export interface Platform {
   readonly host?: HostFacts;
   /** Profiles the process, in pprof's format. Absent if the runtime has no profiler. @throws OperationalError */
   profile?(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>>;
-  /** Opens a WebSocket with request headers, to attach a leaf to its anchor. Absent if the runtime cannot. */
+  /** Opens a WebSocket with request headers, to attach a leaf to its hub. Absent if the runtime cannot. */
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
   /** The WebSockets of leaves, which stay open while this agent sleeps. Absent if the agent uses gossip. */
-  readonly anchor?: Anchor;
+  readonly hub?: Hub;
   /** The names of the platform's own secrets that could be guessed. Absent if it has none. */
   readonly weakSecrets?: readonly string[];
   /** Compresses files that the agent keeps for long. If absent, they are stored as they are. */
@@ -409,12 +409,12 @@ export interface SocketListener {
 }
 
 /** WebSockets that the runtime keeps open while the agent sleeps. The runtime answers their pings. */
-export interface Anchor {
+export interface Hub {
   /** Returns the open links. */
-  links(): readonly AnchorLink[];
+  links(): readonly HubLink[];
 }
 /** The WebSocket of one leaf. */
-export interface AnchorLink {
+export interface HubLink {
   /** Unique, and stable for the lifetime of the WebSocket. */
   readonly id: string;
   /** The value last passed to `keep`, or "". It survives the agent's sleep. */

@@ -15,5 +15,5 @@ export function fleetRecord(at: number, cluster?: string): MemberRecord {
   const id = `${at.toString(16).padStart(8, "0")}-7d1c-4b0e-9a55-0c6f3e2a91b4`;
   const tags = toUserMap(Object.entries({ ...TAGS, id, ...(cluster === undefined ? {} : { [CLUSTER_TAG]: cluster }) }));
   const address = `10.20.${at >> 8}.${at & 255}:8301`;
-  return { name: `app-node-${String(at).padStart(5, "0")}`, address, anchor: null, tags, versions: MEMBER_VERSIONS };
+  return { name: `app-node-${String(at).padStart(5, "0")}`, address, hub: null, tags, versions: MEMBER_VERSIONS };
 }

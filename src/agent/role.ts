@@ -28,6 +28,6 @@ export interface Role extends Part {
   /** Runs last, once the pools and the local services have stopped. */
   close?(): void;
   memberChanged(event: MemberEventKind, member: MemberView): void;
-  /** An anchor has accepted this agent. */
+  /** A hub has accepted this agent. */
   attached?(): void;
 }

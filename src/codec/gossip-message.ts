@@ -183,11 +183,11 @@ function writeEvent(writer: CompactWriter, event: GossipEvent): void {
   writer.byte(event.coalesce ? 1 : 0);
 }
 
-function writeRecord(writer: CompactWriter, { name, address, anchor, tags, versions }: MemberRecord): void {
+function writeRecord(writer: CompactWriter, { name, address, hub, tags, versions }: MemberRecord): void {
   writer.text(name);
   writer.text(address);
-  writer.byte(anchor === null ? 0 : 1);
-  if (anchor !== null) writer.text(anchor);
+  writer.byte(hub === null ? 0 : 1);
+  if (hub !== null) writer.text(hub);
   const keys = Object.keys(tags);
   writer.count(keys.length);
   for (const key of keys) {
@@ -351,8 +351,8 @@ function readEvent(reader: GossipReader): GossipEvent {
 function readRecord(reader: GossipReader): MemberRecord {
   const name = reader.name();
   const address = reader.text(ADDRESS_BYTES_MAX);
-  const anchor = reader.bool() ? reader.name() : null;
-  return { name, address, anchor, tags: readTags(reader), versions: readVersions(reader) };
+  const hub = reader.bool() ? reader.name() : null;
+  return { name, address, hub, tags: readTags(reader), versions: readVersions(reader) };
 }
 
 function readTags(reader: GossipReader): Tags {

@@ -5,7 +5,7 @@ import { acceptedKeysWarning } from "./unused-key-warnings.ts";
 import type { InterfaceAddress } from "./address-template/network-interface.ts";
 import { AddressResolver, type AgentAddresses, type Ports } from "./agent-addresses.ts";
 import type { AgentFlags } from "./agent-flags.ts";
-import { anchorOf, withAnchor } from "./join-by-url.ts";
+import { hubUrlOf, withHub } from "./join-by-url.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { hideInQuotes } from "./definitions/definition-display.ts";
 import { type ConfigSource, mergeSources } from "./merge.ts";
@@ -48,7 +48,7 @@ export function buildConfig(input: ConfigInput): ConfigResult {
   const dev = input.flags?.dev ?? false;
   const takeOverDir = input.flags?.values.string("take-over") ?? "";
   const secretDigest = input.flags?.secretDigest ?? "";
-  const values: Record<string, unknown> = { dev, takeOverDir, secretDigest, anchor: "", settings: merged.settings };
+  const values: Record<string, unknown> = { dev, takeOverDir, secretDigest, hubUrl: "", settings: merged.settings };
   const resolver = new AddressResolver(reader, input.interfaces);
   let addresses: AgentAddresses | undefined;
   const context: RowContext = {
@@ -60,7 +60,7 @@ export function buildConfig(input: ConfigInput): ConfigResult {
     expandList: (path) => resolver.expandList(path),
   };
   const config = readFields(agentFields, context, values) as AgentConfig;
-  config.anchor = anchorOf(config.retryJoin.addresses);
+  config.hubUrl = hubUrlOf(config.retryJoin.addresses);
   if (config.bootstrapExpect === 1) {
     config.bootstrap = true;
     config.bootstrapExpect = 0;
@@ -77,5 +77,5 @@ export function buildConfig(input: ConfigInput): ConfigResult {
   if (errors.length > 0) return { errors: errors.map(hideInQuotes), codes: reader.codes };
   const accepted = acceptedKeysWarning(merged.settings, merged.userKeys);
   if (accepted !== null) warnings.push(accepted);
-  return { config: withAnchor(config), warnings: warnings.map(hideInQuotes) };
+  return { config: withHub(config), warnings: warnings.map(hideInQuotes) };
 }

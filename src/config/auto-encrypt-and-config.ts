@@ -17,7 +17,7 @@ export function enrolmentRules(config: AgentConfig, errors: string[], warnings: 
       warnings.push("without claim_assertions, any valid intro token can enrol any node");
   }
   if (mode === null || config.server) return;
-  if (config.anchor !== "")
+  if (config.hubUrl !== "")
     errors.push(`${mode} needs the servers' own port, so it cannot be used with a URL in retry_join`);
   for (const address of ipAddresses)
     if (parseIp(address) === null) errors.push(`${mode}: ${quote(address)} is not an IP address`);

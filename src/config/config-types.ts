@@ -18,7 +18,7 @@ export interface AgentConfig extends ValuesOf<AgentRows> {
   /** Identifies the `PROCONSUL_SECRET` that the agent was started with, or "". */
   secretDigest: string;
   /** The URL through which a client agent joins its datacenter, `https://host[:port]`. "" if it uses a pool. */
-  anchor: string;
+  hubUrl: string;
   /** The merged settings behind this configuration. A reload compares them. */
   settings: Settings;
 }

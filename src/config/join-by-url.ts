@@ -1,5 +1,5 @@
-// An anchor is a datacenter that a client agent joins by URL (`retry_join = ["https://dc.example.workers.dev"]`).
-// Instead of gossiping, the agent calls the anchor and holds a WebSocket open to it. Not in Consul.
+// A hub is a datacenter that a client agent joins by URL (`retry_join = ["https://dc.example.workers.dev"]`).
+// Instead of gossiping, the agent calls the hub and holds a WebSocket open to it. Not in Consul.
 import { quote } from "../util/quote.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { originFault, originOf } from "./remote-datacenters.ts";
@@ -8,15 +8,15 @@ const SCHEME = /^https?:/i;
 /** Full syncs are rare, because only the leaf itself changes its catalog entries and each sync wakes the datacenter. */
 const ANTI_ENTROPY_MS = 900_000;
 
-/** Returns the anchor in `retry_join` as `https://host[:port]`, or "" if the list has no URL. */
-export function anchorOf(addresses: readonly string[]): string {
+/** Returns the hub in `retry_join` as `https://host[:port]`, or "" if the list has no URL. */
+export function hubUrlOf(addresses: readonly string[]): string {
   const found = addresses.find((address) => SCHEME.test(address));
   return found === undefined ? "" : (originOf(found) ?? found);
 }
 
-/** Turns gossip off if the agent has an anchor. Otherwise returns `config` unchanged. */
-export function withAnchor(config: AgentConfig): AgentConfig {
-  if (config.anchor === "") return config;
+/** Turns gossip off if the agent has a hub. Otherwise returns `config` unchanged. */
+export function withHub(config: AgentConfig): AgentConfig {
+  if (config.hubUrl === "") return config;
   return {
     ...config,
     ports: { ...config.ports, serfLan: -1, serfWan: -1 },
@@ -32,19 +32,19 @@ export function withAnchor(config: AgentConfig): AgentConfig {
   };
 }
 
-/** Validates the anchor against the other settings. */
-export function anchorRules(config: AgentConfig, faults: string[], warnings: string[]): void {
-  const { anchor, retryJoin, retryJoinWan, server, encrypt, gatewayToken } = config;
+/** Validates the hub against the other settings. */
+export function hubRules(config: AgentConfig, faults: string[], warnings: string[]): void {
+  const { hubUrl, retryJoin, retryJoinWan, server, encrypt, gatewayToken } = config;
   if (retryJoinWan.addresses.some((address) => SCHEME.test(address)))
     faults.push("retry_join_wan takes no https:// addresses: name such datacenters in remote_datacenters");
-  if (anchor === "") return;
-  const where = `retry_join ${quote(anchor)}`;
-  const fault = originFault(where, anchor);
+  if (hubUrl === "") return;
+  const where = `retry_join ${quote(hubUrl)}`;
+  const fault = originFault(where, hubUrl);
   if (fault !== null) faults.push(fault);
   if (retryJoin.addresses.length > 1)
     faults.push(`${where} must be the only address: a datacenter is joined by URL or through its pool, not both`);
   if (server) faults.push(`${where} is for clients: a server joins the other servers of its datacenter`);
-  if (encrypt !== "") warnings.push(`encrypt has no effect on a client that joins ${anchor}: TLS protects its traffic`);
-  if (gatewayToken === "" && originOf(anchor)?.startsWith("https:"))
-    warnings.push(`gateway_token is not set: ${anchor} will probably refuse this agent`);
+  if (encrypt !== "") warnings.push(`encrypt has no effect on a client that joins ${hubUrl}: TLS protects its traffic`);
+  if (gatewayToken === "" && originOf(hubUrl)?.startsWith("https:"))
+    warnings.push(`gateway_token is not set: ${hubUrl} will probably refuse this agent`);
 }

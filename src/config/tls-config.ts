@@ -17,12 +17,12 @@ export const usesTlsBetweenAgents = ({ tls: { internalRpc, enrols } }: AgentConf
   enrols || hasAuthority(internalRpc) || internalRpc.certFile !== "";
 
 /** Names a setting that needs TLS from the platform. Null if there is none. */
-export function tlsSettingInUse({ ports, tls, anchor }: AgentConfig): string | null {
+export function tlsSettingInUse({ ports, tls, hubUrl }: AgentConfig): string | null {
   if (ports.https > 0) return "ports.https";
   if (ports.dnsTls > 0) return "ports.dns_tls";
   for (const block of [tls.internalRpc, tls.https]) {
     if (block.verifyIncoming) return "tls.verify_incoming";
-    if (block.verifyOutgoing && !anchor.startsWith("https:"))
+    if (block.verifyOutgoing && !hubUrl.startsWith("https:"))
       return block.verifyServerHostname ? "tls.verify_server_hostname" : "tls.verify_outgoing";
     if (block.certFile !== "") return "tls.cert_file";
     if (hasAuthority(block)) return block.caFile === "" ? "tls.ca_path" : "tls.ca_file";
@@ -34,7 +34,7 @@ export function tlsSettingInUse({ ports, tls, anchor }: AgentConfig): string | n
 
 /** Checks that each TLS setting comes with the settings that it requires. The runtime validates the files. */
 export function tlsRules(config: AgentConfig, errors: string[], warnings: string[]): void {
-  const { tls, ports, anchor } = config;
+  const { tls, ports, hubUrl } = config;
   const { internalRpc: rpc, https } = tls;
   const hasCertificate = (block: TlsListener): boolean => block.certFile !== "" || tls.enrols || tls.isManaged;
   const verifying = (setting: string, block: TlsListener, needsCertificate: boolean): void => {
@@ -59,11 +59,11 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
     errors.push("tls.managed cannot be used with auto_encrypt.tls or auto_config.enabled");
   serverNameRules(config, errors, warnings);
   if (tls.verifyGossip) verifying("tls.internal_rpc.verify_gossip", rpc, true);
-  // An HTTPS anchor is verified against the system's CAs.
-  if (rpc.verifyOutgoing && !anchor.startsWith("https:")) {
+  // An HTTPS hub is verified against the system's CAs.
+  if (rpc.verifyOutgoing && !hubUrl.startsWith("https:")) {
     const setting = `tls.internal_rpc.${rpc.verifyServerHostname ? "verify_server_hostname" : "verify_outgoing"}`;
     verifying(setting, rpc, false);
-    for (const url of [anchor, config.witness?.address, ...config.remoteDatacenters.map(({ address }) => address)])
+    for (const url of [hubUrl, config.witness?.address, ...config.remoteDatacenters.map(({ address }) => address)])
       if (url?.startsWith("http:")) errors.push(`${setting} forbids calls without TLS: use https instead of ${url}`);
   }
   if (ports.dnsTls > 0 && !hasCertificate(https))

@@ -4,7 +4,7 @@ import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { hidden } from "../util/secrets.ts";
 import { FLOOR_LEVEL, LEVELS } from "../version.ts";
-import { anchorRules } from "./join-by-url.ts";
+import { hubRules } from "./join-by-url.ts";
 import { connectRules } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";
 import type { AgentConfig } from "./config-types.ts";
@@ -25,7 +25,7 @@ export function validateConfig(config: AgentConfig, reader: SettingReader, warni
   mesh(config, errors, warnings);
   gatewayRules(config, errors, warnings);
   cloudJoinRules(config, errors);
-  anchorRules(config, errors, warnings);
+  hubRules(config, errors, warnings);
   tlsRules(config, errors, warnings);
   witnessRules(config, warnings);
   formatVersion(config, errors, warnings);

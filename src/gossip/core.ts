@@ -22,7 +22,7 @@ import type {
   Request,
   Update,
 } from "./types.ts";
-import type { Anchoring, Conflict, Intent, JoinAttempt, Leaving, Probe } from "./pending-exchanges.ts";
+import type { Uplink, Conflict, Intent, JoinAttempt, Leaving, Probe } from "./pending-exchanges.ts";
 import { type QueuedUpdate, UpdateQueue } from "./update-queue.ts";
 
 /** The purpose of a call, which determines how its reply is handled. */
@@ -42,10 +42,10 @@ export type Purpose =
   | { type: "reconnect"; address: string }
   /** Tells the claimant of a failed member's name of the death. The reply carries its refutation. */
   | { type: "claimant" }
-  /** A leaf's call to its anchor. */
-  | { type: "anchor"; anchoring: Anchoring }
-  /** A leaf's first call to a candidate anchor. */
-  | { type: "re-anchor"; anchoring: Anchoring; member: Member }
+  /** A leaf's call to its hub. */
+  | { type: "hub"; uplink: Uplink }
+  /** A leaf's first call to a candidate hub. */
+  | { type: "change-hub"; uplink: Uplink; member: Member }
   /** Checks whether a rival for this member's name is alive. */
   | { type: "verify"; conflict: Conflict }
   /** Asks which address holds this member's name. */
@@ -77,7 +77,7 @@ export class GossipCore {
   /** The time of the current step. Never decreases. */
   now: number = -Infinity;
   isStarted = false;
-  /** Set while a reply is processed, so that a leaf does not echo updates back to its anchor. */
+  /** Set while a reply is processed, so that a leaf does not echo updates back to its hub. */
   isHearing = false;
   /** Collects the updates to broadcast while a large pool's state is merged. Otherwise null. */
   merged: Update[] | null = null;
@@ -94,7 +94,7 @@ export class GossipCore {
   /** Set once `leave` is requested. */
   leaving: Leaving | null = null;
   /** Set if and only if this member is a leaf. */
-  readonly anchoring: Anchoring | null;
+  readonly uplink: Uplink | null;
   /** The unresolved conflict over this member's name, if any. */
   conflict: Conflict | null = null;
   /** How many `alive` updates under this member's name have contradicted its own state. */
@@ -138,11 +138,9 @@ export class GossipCore {
     this.timings = timings;
     this.name = name;
     this.random = new Random(options.seed);
-    const record: MemberRecord = { name, address, anchor: null, tags, versions };
+    const record: MemberRecord = { name, address, hub: null, tags, versions };
     this.self = this.table.add(record, -Infinity);
-    this.anchoring = isLeaf(record)
-      ? { anchor: null, atMs: Infinity, received: 0, failures: 0, isCalling: false }
-      : null;
+    this.uplink = isLeaf(record) ? { hub: null, atMs: Infinity, received: 0, failures: 0, isCalling: false } : null;
     const { mergeRules, allowedNetworks } = options;
     this.admission = { versions, mergeRules, allowedNetworks, table: this.table, self: this.self };
     this.ring = new ProbeRing(this.table, this.random, this.self);
@@ -152,9 +150,9 @@ export class GossipCore {
     this.events = new EventBuffer(limits.eventBuffer);
   }
 
-  /** How many acknowledgements an update needs. A leaf needs only one, since its anchor spreads the update. */
+  /** How many acknowledgements an update needs. A leaf needs only one, since its hub spreads the update. */
   get retransmitLimit(): number {
-    return this.anchoring === null ? retransmitLimit(this.timings.retransmitMult, this.table.reachable) : 1;
+    return this.uplink === null ? retransmitLimit(this.timings.retransmitMult, this.table.reachable) : 1;
   }
 
   /** The minimum suspicion timeout at the current pool size. */

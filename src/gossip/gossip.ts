@@ -4,7 +4,7 @@
 import { assert } from "../util/assert.ts";
 import type { Veto } from "./admission.ts";
 import { isAllowedAddress } from "./admission.ts";
-import { heardLeaf, onAnchorAnswer, onAnchorMissed, onAnchorTimeout, onLeafTimeout, setAnchor } from "./anchoring.ts";
+import { heardLeaf, onHubAnswer, onHubMissed, onHubTimeout, onLeafTimeout, setHub } from "./hub-and-spoke.ts";
 import { onVerified, onVote } from "./name-conflict.ts";
 import type { Call } from "./core.ts";
 import { GossipCore } from "./core.ts";
@@ -151,8 +151,8 @@ export class Gossip {
     if (core.probe !== null) onProbeDeadline(core, core.probe);
     if (core.now >= core.suspicionAtMs) onSuspicionTimeout(core);
     if (core.now >= core.leafCheckAtMs) onLeafTimeout(core);
-    if (core.anchoring !== null) {
-      if (core.now >= core.anchoring.atMs) onAnchorTimeout(core, core.anchoring);
+    if (core.uplink !== null) {
+      if (core.now >= core.uplink.atMs) onHubTimeout(core, core.uplink);
     } else {
       if (core.now >= core.probeAtMs) onProbeTimeout(core);
       if (core.now >= core.gossipAtMs) onGossipTimeout(core);
@@ -277,13 +277,13 @@ export class Gossip {
         return;
       case "claimant":
         return;
-      case "anchor":
-        return onAnchorAnswer(core, purpose.anchoring, answer?.type === "ack" ? answer.sequence : null);
-      case "re-anchor":
-        if (answer?.type !== "push-pull-answer") return onAnchorMissed(core, purpose.anchoring, purpose.member);
-        purpose.anchoring.isCalling = false;
+      case "hub":
+        return onHubAnswer(core, purpose.uplink, answer?.type === "ack" ? answer.sequence : null);
+      case "change-hub":
+        if (answer?.type !== "push-pull-answer") return onHubMissed(core, purpose.uplink, purpose.member);
+        purpose.uplink.isCalling = false;
         this.#merge(answer.from, answer.state, false, null);
-        return setAnchor(core, purpose.anchoring, answer.from);
+        return setHub(core, purpose.uplink, answer.from);
       case "verify":
         return onVerified(core, purpose.conflict, answer);
       case "vote":
@@ -301,7 +301,7 @@ export class Gossip {
     if (answer?.type === "push-pull-answer") {
       const { state } = answer;
       const veto = this.#merge(answer.from, state, join !== null, join?.ignoreOld === true ? state.eventTime : null);
-      if (veto === null && core.anchoring?.anchor === null) setAnchor(core, core.anchoring, answer.from);
+      if (veto === null && core.uplink?.hub === null) setHub(core, core.uplink, answer.from);
       if (join !== null) onJoinAnswer(core, join, veto && { address, reason: veto.reason, text: veto.text });
       return;
     }
@@ -371,7 +371,7 @@ export class Gossip {
     if (!core.isStarted || core.leaving?.phase === "left") return Infinity;
     const slow = Math.min(core.suspicionAtMs, core.leafCheckAtMs, core.pushPullAtMs, core.reapAtMs, core.reconnectAtMs);
     const leave = core.leaving?.deadlineMs ?? Infinity;
-    if (core.anchoring !== null) return Math.min(slow, leave, core.anchoring.atMs);
+    if (core.uplink !== null) return Math.min(slow, leave, core.uplink.atMs);
     const probe = core.probe === null ? Infinity : Math.min(core.probe.helpAtMs, core.probe.deadlineMs);
     return Math.min(slow, leave, probe, core.probeAtMs, core.gossipAtMs);
   }

@@ -1,4 +1,4 @@
-// An anchor's pending updates for a leaf. A leaf cannot be called, so it gets updates in the replies to its own calls.
+// A hub's pending updates for a leaf. A leaf cannot be called, so it gets updates in the replies to its own calls.
 // A reply can be lost, so each call acknowledges the last reply received.
 import type { Update } from "./types.ts";
 import { keyOf, kindOf, type QueuedUpdate } from "./update-queue.ts";

@@ -4,7 +4,7 @@ import type { Outbox } from "./leaf-outbox.ts";
 import type { Suspicion } from "./suspicion.ts";
 import type { Coordinate, MemberRecord, MemberState, MemberStatus, MemberView } from "./types.ts";
 
-/** The local state of one member. Updated mainly by membership.ts, join-leave-intents.ts and anchoring.ts. */
+/** The local state of one member. Updated mainly by membership.ts, join-leave-intents.ts and hub-and-spoke.ts. */
 export interface Member {
   /** Set by `MemberTable.setRecord` only. */
   record: MemberRecord;
@@ -23,7 +23,7 @@ export interface Member {
   prune: boolean;
   /** Its coordinate as of its last probe reply. */
   coordinate: Coordinate | null;
-  /** Pending updates, if it is a leaf anchored here. Otherwise null. */
+  /** Pending updates, if it is a leaf of this hub. Otherwise null. */
   outbox: Outbox | null;
   /** When a conflict over its name was last reported, if ever. */
   conflictMs: number | null;
@@ -62,8 +62,8 @@ export function byName(a: Member, b: Member): number {
 
 /** The host's view of a member. */
 export function viewOf(member: Member): MemberView {
-  const { name, address, anchor, tags, versions } = member.record;
-  return { name, address, anchor, tags, versions, status: statusOf(member), incarnation: member.incarnation };
+  const { name, address, hub, tags, versions } = member.record;
+  return { name, address, hub, tags, versions, status: statusOf(member), incarnation: member.incarnation };
 }
 
 /** All known members, whatever their state. Timers and updates use its subsets, so that they never walk the pool. */

@@ -31,16 +31,14 @@ function sameVersions(a: Versions, b: Versions): boolean {
 /** True if two records of a member are equal. */
 export function sameRecord(a: MemberRecord, b: MemberRecord): boolean {
   if (a === b) return true;
-  return (
-    a.address === b.address && a.anchor === b.anchor && sameTags(a.tags, b.tags) && sameVersions(a.versions, b.versions)
-  );
+  return a.address === b.address && a.hub === b.hub && sameTags(a.tags, b.tags) && sameVersions(a.versions, b.versions);
 }
 
 /** Broadcasts this member's current record. */
 function announce(core: GossipCore): void {
   const { record, incarnation } = core.self;
-  // A leaf without an anchor cannot send, and its record would be invalid.
-  if (isLeaf(record) && record.anchor === null) return;
+  // A leaf without a hub cannot send, and its record would be invalid.
+  if (isLeaf(record) && record.hub === null) return;
   broadcast(core, { type: "alive", incarnation, member: record });
 }
 
@@ -90,7 +88,7 @@ export function onAlive(core: GossipCore, update: Alive): void {
   if (isMoved) member.claimedAt = null;
   member.incarnation = incarnation;
   core.table.setState(member, "alive", core.now);
-  settleAnchor(core, member);
+  settleHub(core, member);
   if (wasReachable) broadcast(core, update);
   else broadcastArrival(core, update);
   if (!wasReachable) {
@@ -113,8 +111,8 @@ function isSameMember({ options: { identityTag } }: GossipCore, a: MemberRecord,
  * of a member has its identity too, so nothing displaces one that runs.
  */
 function isNameFree(core: GossipCore, member: Member, claim: MemberRecord): boolean {
-  // A leaf does not probe, so it trusts its anchor's view.
-  if (core.anchoring !== null) return true;
+  // A leaf does not probe, so it trusts its hub's view.
+  if (core.uplink !== null) return true;
   if (isReachable(member)) return false;
   if (isSameMember(core, member.record, claim)) return true;
   return member.state === "left" || core.now - member.changedMs >= core.timings.deadNodeReclaimMs;
@@ -136,13 +134,13 @@ function onOwnAlive(core: GossipCore, { incarnation, member: record }: Alive): v
   if (isLeaf(self.record) && core.contradictions === CONTRADICTIONS_MAX) core.emit({ type: "name-lost", address: "" });
 }
 
-/** Gives this member's leaves an outbox, and suspects a leaf whose anchor is gone. */
-function settleAnchor(core: GossipCore, member: Member): void {
-  const { anchor } = member.record;
-  if (anchor !== core.name) {
+/** Gives this member's leaves an outbox, and suspects a leaf whose hub is gone. */
+function settleHub(core: GossipCore, member: Member): void {
+  const { hub } = member.record;
+  if (hub !== core.name) {
     member.outbox = null;
-    if (anchor === null) return;
-    const holder = core.table.get(anchor);
+    if (hub === null) return;
+    const holder = core.table.get(hub);
     if (holder !== undefined && !isReachable(holder)) suspectLeaf(core, member);
     return;
   }
@@ -183,13 +181,13 @@ export function onSuspect(core: GossipCore, update: Suspect): void {
   member.incarnation = incarnation;
   broadcast(core, update);
   const { suspicionMult, suspicionMaxTimeoutMult } = core.timings;
-  // Expect no confirmations if none are possible: in a small pool, or for a leaf, which only its anchor monitors.
+  // Expect no confirmations if none are possible: in a small pool, or for a leaf, which only its hub monitors.
   const wanted = suspicionMult - 2;
   const canConfirm = core.table.reachable - 2 >= wanted && !isLeaf(member.record);
   startSuspicion(core, member, from, canConfirm ? wanted : 0, suspicionMaxTimeoutMult);
 }
 
-/** Suspects a leaf whose anchor is gone. Every member does this locally, so it is not broadcast. */
+/** Suspects a leaf whose hub is gone. Every member does this locally, so it is not broadcast. */
 function suspectLeaf(core: GossipCore, leaf: Member): void {
   if (leaf.state === "alive") startSuspicion(core, leaf, core.name, 0, 1);
 }
@@ -240,7 +238,7 @@ export function onDeadRumour(core: GossipCore, update: Dead): void {
 /** True if the update would fail a member that has not been suspect here for long, and that can be called. */
 function isSurprise(core: GossipCore, member: Member, { name, incarnation, from }: Dead): boolean {
   if (member === core.self || !isReachable(member) || isBefore(incarnation, member.incarnation)) return false;
-  if (from === name || member.leaving || isLeaf(member.record) || core.anchoring !== null) return false;
+  if (from === name || member.leaving || isLeaf(member.record) || core.uplink !== null) return false;
   const { suspicion } = member;
   return suspicion === null || suspicion.isChecked || suspicion.ageMs(core.now) < core.suspicionMinMs / 2;
 }
@@ -265,7 +263,7 @@ export function onDead(core: GossipCore, update: Dead): void {
   broadcast(core, update);
   core.emitMember(left ? "leave" : "failed", member);
   if (wasReachable) {
-    for (const leaf of core.table.leaves) if (leaf.record.anchor === name) suspectLeaf(core, leaf);
+    for (const leaf of core.table.leaves) if (leaf.record.hub === name) suspectLeaf(core, leaf);
   }
   if (left && member.prune) forget(core, member);
   if (!left) callClaimant(core, member, update);

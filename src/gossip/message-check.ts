@@ -47,11 +47,11 @@ function isVersions(value: Versions): boolean {
   );
 }
 
-/** True if the record is well formed and has either an address or an anchor. */
+/** True if the record is well formed and has either an address or a hub. */
 function isRecord(value: MemberRecord, limits: GossipLimits): boolean {
   if (!isObject(value) || !isName(value.name) || !isObject(value.tags) || !isVersions(value.versions)) return false;
   if (typeof value.address !== "string" || value.address.length > ADDRESS_LENGTH_MAX) return false;
-  if (value.anchor === null ? value.address === "" : value.address !== "" || !isName(value.anchor)) return false;
+  if (value.hub === null ? value.address === "" : value.address !== "" || !isName(value.hub)) return false;
   const { tags } = value;
   let units = 0;
   for (const name in tags) {

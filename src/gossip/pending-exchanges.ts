@@ -3,10 +3,10 @@ import type { Member } from "./member-table.ts";
 import type { JoinFailure } from "./types.ts";
 import type { QueuedUpdate } from "./update-queue.ts";
 
-/** The state of a leaf's link to its anchor. */
-export interface Anchoring {
-  /** The anchor's name, or null if there is none yet. */
-  anchor: string | null;
+/** The state of a leaf's link to its hub. */
+export interface Uplink {
+  /** The hub's name, or null if there is none yet. */
+  hub: string | null;
   /** When the next call is due. */
   atMs: number;
   /** The sequence number of the last reply. */

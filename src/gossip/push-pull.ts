@@ -14,8 +14,8 @@ import { onUserEvent } from "./user-events.ts";
 
 /** The full local state. */
 function poolState(core: GossipCore): PoolState {
-  // A leaf that has no anchor yet has no valid record.
-  const members = core.table.all.filter(({ record }) => record.address !== "" || record.anchor !== null);
+  // A leaf that has no hub yet has no valid record.
+  const members = core.table.all.filter(({ record }) => record.address !== "" || record.hub !== null);
   return stateWith(core, members.map(rowOf), core.events.recent);
 }
 
@@ -30,17 +30,17 @@ export function exchangeAll(core: GossipCore, address: string): void {
   startPushPull(core, address, false, { type: "push-pull", address, join: null });
 }
 
-/** Starts the periodic exchange with a random alive member. A leaf always uses its anchor. */
+/** Starts the periodic exchange with a random alive member. A leaf always uses its hub. */
 export function onPushPullTimeout(core: GossipCore): void {
   const intervalMs = pushPullScale(core.timings.pushPullIntervalMs, core.table.reachable);
   core.catchUpMs = 2 * core.catchUpMs < intervalMs ? 2 * core.catchUpMs : Infinity;
   core.pushPullAtMs = core.now + Math.min(intervalMs, core.catchUpMs);
-  const anchor = core.anchoring?.anchor ?? null;
+  const hub = core.uplink?.hub ?? null;
   const [member] = core.table.pick(
     1,
     core.random,
     ({ state, record }) =>
-      state === "alive" && record.name !== core.name && !isLeaf(record) && (anchor === null || record.name === anchor),
+      state === "alive" && record.name !== core.name && !isLeaf(record) && (hub === null || record.name === hub),
   );
   if (member === undefined) return;
   if (core.table.size > LARGE_POOL) startDigest(core, member);

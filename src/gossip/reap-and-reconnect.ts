@@ -35,7 +35,7 @@ function keptMs(core: GossipCore, member: Member): number {
 export function onReconnectTimeout(core: GossipCore): void {
   core.reconnectAtMs = core.now + core.timings.reconnectIntervalMs;
   // Leaves do not reconnect to failed members.
-  if (core.anchoring !== null) return;
+  if (core.uplink !== null) return;
   const failed = core.table.gone.filter((member) => member.state === "dead" && !isLeaf(member.record));
   if (failed.length === 0) return;
   if (core.random.below(core.table.reachable) >= failed.length) return;

@@ -19,15 +19,15 @@ const CATCH_UP_SHARE = 0.1;
 
 /** Queues an update for broadcast. Returns the queue item, or null if the update need not be sent. */
 export function broadcast(core: GossipCore, update: Update): QueuedUpdate | null {
-  if (core.anchoring !== null && core.isHearing && subjectOf(update) !== core.name) return null;
+  if (core.uplink !== null && core.isHearing && subjectOf(update) !== core.name) return null;
   if (core.merged !== null && subjectOf(update) !== core.name) {
     core.merged.push(update);
     return null;
   }
   const item = core.queue.put(update);
   tellLeaves(core, item);
-  if (core.anchoring !== null) {
-    core.anchoring.atMs = Math.min(core.anchoring.atMs, core.now + core.timings.gossipIntervalMs);
+  if (core.uplink !== null) {
+    core.uplink.atMs = Math.min(core.uplink.atMs, core.now + core.timings.gossipIntervalMs);
   } else if (core.gossipAtMs === Infinity) {
     core.gossipAtMs = core.now + core.random.below(Math.max(1, Math.floor(core.timings.gossipIntervalMs)));
   }

@@ -20,14 +20,14 @@ export interface Versions {
   readonly delegateCurrent: number;
 }
 
-/** A member's description of itself. It either has an address, or is a leaf that an anchor represents. */
+/** A member's description of itself. It either has an address, or is a leaf that a hub represents. */
 export interface MemberRecord {
   /** Unique in the pool. */
   readonly name: string;
   /** Empty for a leaf. */
   readonly address: string;
-  /** The name of a leaf's anchor. Null for other members. */
-  readonly anchor: string | null;
+  /** The name of a leaf's hub. Null for other members. */
+  readonly hub: string | null;
   readonly tags: Tags;
   readonly versions: Versions;
 }
@@ -50,7 +50,7 @@ export interface Coordinate {
 export interface MemberView {
   readonly name: string;
   readonly address: string;
-  readonly anchor: string | null;
+  readonly hub: string | null;
   readonly tags: Tags;
   readonly versions: Versions;
   readonly status: MemberStatus;
@@ -118,7 +118,7 @@ export interface Ping {
   from: string;
   target: string;
   updates: readonly Update[];
-  /** The last `sequence` that a leaf received from its anchor. 0 in other pings. */
+  /** The last `sequence` that a leaf received from its hub. 0 in other pings. */
   received: number;
 }
 
@@ -355,8 +355,8 @@ export interface GossipOptions {
   mergeRules: readonly MergeRule[];
   /** The networks allowed for callers and members. Null allows all. With a list, host names are refused. */
   allowedNetworks: readonly IpNetwork[] | null;
-  /** A leaf anchors only at members with this tag value. Null allows any member with an address. */
-  anchorTag: { tag: string; value: string } | null;
+  /** A leaf takes only members with this tag value as its hub. Null allows any member with an address. */
+  hubTag: { tag: string; value: string } | null;
   /** The tag, if any, in which a member can override `reconnectTimeoutMs`, as a Go duration (`8h0m0s`). */
   reconnectTimeoutTag: string | null;
   /** The tag, if any, by which a member is recognised at a new address. It need not wait for `deadNodeReclaimMs`. */
@@ -403,7 +403,7 @@ export type GossipInput =
   | { type: "tags"; ref: number; tags: Tags }
   /** The host's event loop was delayed by `ms`. */
   | { type: "loop-delay"; ms: number }
-  /** The host saw activity, other than a request, from a leaf anchored here. */
+  /** The host saw activity, other than a request, from a leaf of this hub. */
   | { type: "heard"; name: string };
 
 // ---------------------------------------------------------------------------------------------------------- effects

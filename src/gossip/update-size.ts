@@ -25,8 +25,8 @@ export function tagsSize(tags: Readonly<Record<string, string>>): number {
 
 /** Bytes of one member record. */
 export function recordSize(record: MemberRecord): number {
-  const { name, address, anchor, tags } = record;
-  return textSize(name) + textSize(address) + textSize(anchor ?? "") + tagsSize(tags) + 3 * NAME_BYTES + 6;
+  const { name, address, hub, tags } = record;
+  return textSize(name) + textSize(address) + textSize(hub ?? "") + tagsSize(tags) + 3 * NAME_BYTES + 6;
 }
 
 /** Bytes of one update. */

@@ -214,7 +214,7 @@ test("client agents find the servers within seconds after a long partition heals
   });
 });
 
-test("a leaf agent is a full member whose liveness is tracked even after its anchor dies", async () => {
+test("a leaf agent is a full member whose liveness is tracked even after its hub dies", async () => {
   await withDatacenter(1, 40, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const leaf = await cluster.join("leaf");
@@ -236,7 +236,7 @@ test("a leaf agent is a full member whose liveness is tracked even after its anc
       events.map(({ ID }) => ID),
       [fired.json().ID],
     );
-    // Crash every server in turn, to be sure of hitting its anchor.
+    // Crash every server in turn, to be sure of hitting its hub.
     for (const server of cluster.servers) {
       await server.crash();
       await cluster.advance(20_000);

@@ -18,7 +18,7 @@ const versions = {
 const member = (name: string, change: Partial<MemberRecord> = {}): MemberRecord => ({
   name,
   address: `${name}:8301`,
-  anchor: null,
+  hub: null,
   tags: toUserMap([
     ["role", "node"],
     ["dc", "dc1"],
@@ -32,7 +32,7 @@ const updates: readonly Update[] = [
   {
     type: "alive",
     incarnation: big,
-    member: member("leaf", { address: "", anchor: "n1", tags: toUserMap<string>([]) }),
+    member: member("leaf", { address: "", hub: "n1", tags: toUserMap<string>([]) }),
   },
   { type: "suspect", name: "n1", incarnation: 127, from: "n2" },
   { type: "dead", name: "n1", incarnation: 128, from: "n1" },

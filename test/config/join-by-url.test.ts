@@ -11,13 +11,13 @@ function build(settings: Record<string, unknown>): ReturnType<typeof buildConfig
 test("an https URL in retry_join makes the agent a leaf agent that does not gossip", () => {
   const built = build({ retry_join: ["HTTPS://Dc.example.workers.dev/"], gateway_token: "0123456789abcdef" });
   assert.ok("config" in built, JSON.stringify(built));
-  const { anchor, ports, gossipLan, gossipWan, timings, disableCoordinates } = built.config;
-  assert.equal(anchor, "https://dc.example.workers.dev");
+  const { hubUrl, ports, gossipLan, gossipWan, timings, disableCoordinates } = built.config;
+  assert.equal(hubUrl, "https://dc.example.workers.dev");
   assert.deepEqual([ports.serfLan, gossipLan.port, gossipWan, disableCoordinates], [-1, -1, null, true]);
   assert.equal(timings.antiEntropyIntervalMs, 900_000);
   assert.deepEqual(built.warnings, []);
   const plain = build({ retry_join: ["10.0.0.2"] });
-  assert.equal("config" in plain && plain.config.anchor, "");
+  assert.equal("config" in plain && plain.config.hubUrl, "");
 });
 
 test("a retry_join URL must be a client agent's only join address, and needs https except on loopback", () => {

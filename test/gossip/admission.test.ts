@@ -15,7 +15,7 @@ const versions: Versions = {
 const member = (name: string, role: string, cluster: string): MemberRecord => ({
   name,
   address: `${name}:1`,
-  anchor: null,
+  hub: null,
   versions,
   tags: { role, cluster, dc: "dc1" },
 });

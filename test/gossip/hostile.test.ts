@@ -101,8 +101,8 @@ test("gossip drops invalid updates but applies valid updates from the same messa
     ["incarnation that leaves no room", { type: "alive", incarnation: Number.MAX_SAFE_INTEGER, member: recordOf("b") }],
     ["fraction", { type: "suspect", name: "me", incarnation: 1.5, from: "c" }],
     ["no record", { type: "alive", incarnation: 1 }],
-    ["neither address nor anchor", { type: "alive", incarnation: 1, member: record({ address: "" }) }],
-    ["address and anchor", { type: "alive", incarnation: 1, member: record({ anchor: "c" }) }],
+    ["neither address nor hub", { type: "alive", incarnation: 1, member: record({ address: "" }) }],
+    ["address and hub", { type: "alive", incarnation: 1, member: record({ hub: "c" }) }],
     ["tag that is no text", { type: "alive", incarnation: 1, member: record({ tags: { a: 1 } }) }],
     ["large tags", { type: "alive", incarnation: 1, member: record({ tags: { a: "x".repeat(3000) } }) }],
     ["no versions", { type: "alive", incarnation: 1, member: record({ versions: null }) }],
@@ -250,7 +250,7 @@ test("gossip answers every random message of the right types without throwing", 
           incarnation,
           member:
             name === "leaf"
-              ? { ...recordOf(name), address: "", anchor: pick(names) }
+              ? { ...recordOf(name), address: "", hub: pick(names) }
               : { ...recordOf(name), address: pick([`${name}:8301`, "other:1"]) },
         };
       case 1:

@@ -34,7 +34,7 @@ const alive = (name: string, incarnation = 1): Update => ({ type: "alive", incar
 const dead = (name: string, from = "m0"): Update => ({ type: "dead", name, incarnation: 1, from });
 const event = (name: string): Update => ({ type: "user-event", time: 5, name, payload: utf8("x"), coalesce: false });
 /** Leaves fill the table, but are never called. */
-const leaf = (name: string): MemberRecord => ({ ...recordOf(name), address: "", anchor: "far" });
+const leaf = (name: string): MemberRecord => ({ ...recordOf(name), address: "", hub: "far" });
 
 class Member {
   readonly gossip: Gossip;
@@ -230,9 +230,9 @@ test("gossip: a burst of joins leaves room in the broadcast queue for a suspicio
   assert.equal(a.queued, 129);
 });
 
-test("gossip: an anchor forwards members learned by push-pull to its leaf members", () => {
+test("gossip: a hub forwards members learned by push-pull to its leaf members", () => {
   const a = new Member("a");
-  a.merge([{ ...leaf("own"), anchor: "a" }]);
+  a.merge([{ ...leaf("own"), hub: "a" }]);
   a.merge(OTHERS.map(leaf));
   const answer = a.answer({ type: "ping", from: "own", target: "a", updates: [], received: 0 });
   assert.equal(answer.type === "ack" && answer.updates.length, 1 + OTHERS.length);

@@ -104,7 +104,7 @@ test("gossip picks distinct, uniformly random members among those that match a f
 
 test("each gossip round probes every live, callable peer once, in a new order", () => {
   const table = tableOf(...Array.from({ length: 12 }, () => "alive" as const), "dead", "left", "suspect");
-  const leaf = table.add({ ...recordOf("leaf"), address: "", anchor: "m1" }, 0);
+  const leaf = table.add({ ...recordOf("leaf"), address: "", hub: "m1" }, 0);
   table.setState(leaf, "alive", 0);
   const ring = new ProbeRing(table, new Random(1), table.get("m0")!);
   const rounds = [0, 1, 2].map(() => Array.from({ length: 12 }, () => ring.next()!.record.name));

@@ -467,7 +467,7 @@ test("a leaf member exchanges membership with the whole pool without accepting i
   join(network, leaf, "m1:8301");
   until(network, 5000, () => isConverged(network, 6), "known");
   const m0 = network.host("m0");
-  assert.equal(m0.gossip.member("leaf")?.anchor, "m1");
+  assert.equal(m0.gossip.member("leaf")?.hub, "m1");
   network.step(network.host("m3"), { type: "user-event", ref: 1, name: "x", payload: utf8(""), coalesce: false });
   network.step(leaf, { type: "user-event", ref: 1, name: "y", payload: utf8(""), coalesce: false });
   network.step(leaf, { type: "tags", ref: 2, tags: { role: "browser" } });
@@ -491,7 +491,7 @@ test("a leaf member exchanges membership with the whole pool without accepting i
   );
 });
 
-test("a leaf member switches to another anchor when its anchor dies, and is never declared dead", () => {
+test("a leaf member switches to another hub when its hub dies, and is never declared dead", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -500,7 +500,7 @@ test("a leaf member switches to another anchor when its anchor dies, and is neve
   network.run(60_000);
   const m0 = network.host("m0");
   assert.equal(status(m0, "leaf"), "alive");
-  assert.notEqual(m0.gossip.member("leaf")?.anchor, "m1");
+  assert.notEqual(m0.gossip.member("leaf")?.hub, "m1");
   for (const host of network.hosts) if (host.isUp) assert.ok(!told(host).includes("failed leaf"), host.name);
 });
 
@@ -526,7 +526,7 @@ test("a leaf member finds a member that changed its address while the leaf was p
   until(network, 120_000, () => address() === "moved:8301", `the leaf has it at ${address()}`);
 });
 
-test("a leaf member notifies its host when it has lost all anchors", () => {
+test("a leaf member notifies its host when it has lost all hubs", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
   const leaf = network.add("leaf", { address: "" });
@@ -539,7 +539,7 @@ test("a leaf member notifies its host when it has lost all anchors", () => {
   until(network, 60_000, () => status(leaf, "m1") === "alive", "one is back");
 });
 
-test("a leaf member that dies together with its anchor is declared dead too", () => {
+test("a leaf member that dies together with its hub is declared dead too", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -550,9 +550,9 @@ test("a leaf member that dies together with its anchor is declared dead too", ()
 
 test("gossip: the newer of two leaf members with the same name must leave", () => {
   const network = settled(4);
-  const leaves = ["m1", "m2"].map((anchor, at) => {
+  const leaves = ["m1", "m2"].map((hub, at) => {
     const leaf = network.add("leaf", { address: "", tags: { id: String(at) } });
-    join(network, leaf, `${anchor}:8301`);
+    join(network, leaf, `${hub}:8301`);
     network.run(5000);
     return leaf;
   });
@@ -572,7 +572,7 @@ test("a leaf member refutes outdated gossip about itself, and keeps its name", (
   join(network, leaf, "m1:8301");
   until(network, 5000, () => isConverged(network, 4), "known");
   const isLost = (): boolean => leaf.effects.some(({ type }) => type === "name-lost");
-  const old = { ...recordOf("leaf"), address: "", anchor: "m2", tags: { of: "a former life" } };
+  const old = { ...recordOf("leaf"), address: "", hub: "m2", tags: { of: "a former life" } };
   const hear = (incarnation: number): void => {
     const updates = [{ type: "alive", incarnation, member: old }] as const;
     network.step(leaf, { type: "request", id: 0, from: "m1:8301", message: { type: "rumours", from: "m1", updates } });
@@ -588,17 +588,17 @@ test("a leaf member refutes outdated gossip about itself, and keeps its name", (
   assert.ok(isLost());
 });
 
-test("a leaf member and its anchor with different probe intervals do not suspect each other", () => {
+test("a leaf member and its hub with different probe intervals do not suspect each other", () => {
   const often = { ...LAN_TIMINGS, probeIntervalMs: 100, probeTimeoutMs: 50, gossipIntervalMs: 100 };
   const seldom = { ...LAN_TIMINGS, probeIntervalMs: 10_000 };
   // Mix timings, such as those of a development agent, a browser, and an agent configured to gossip rarely.
-  for (const [ofAnchor, ofLeaf] of [
+  for (const [ofHub, ofLeaf] of [
     [often, LAN_TIMINGS],
     [LAN_TIMINGS, seldom],
     [often, seldom],
     [seldom, often],
   ] as const) {
-    const network = settled(1, { timings: ofAnchor });
+    const network = settled(1, { timings: ofHub });
     const leaf = network.add("leaf", { address: "", timings: ofLeaf });
     join(network, leaf, "m0:8301");
     network.run(60_000);
@@ -619,7 +619,7 @@ test("a leaf member can leave the pool", () => {
   for (const name of ["m0", "m1", "m2"]) assert.equal(status(network.host(name), "leaf"), "left", name);
 });
 
-test("a leaf member stays alive without calls while its anchor sees other activity from it", () => {
+test("a leaf member stays alive without calls while its hub sees other activity from it", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");

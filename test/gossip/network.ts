@@ -38,7 +38,7 @@ export function optionsOf(name: string, change: Partial<GossipOptions> = {}): Go
     limits: GOSSIP_LIMITS,
     mergeRules: [],
     allowedNetworks: null,
-    anchorTag: null,
+    hubTag: null,
     reconnectTimeoutTag: null,
     coordinates: true,
     ...change,
@@ -303,8 +303,8 @@ export function isConverged(network: Network, alive: number): boolean {
 /** Gives every member the records of all the others, which is far quicker than joining. */
 export function fillPool(network: Network): void {
   const members = network.hosts.map(({ gossip }): MemberRow => {
-    const { name, address, anchor, tags, versions, incarnation } = gossip.self;
-    return { member: { name, address, anchor, tags, versions }, incarnation, state: "alive", leaving: false, time: 0 };
+    const { name, address, hub, tags, versions, incarnation } = gossip.self;
+    return { member: { name, address, hub, tags, versions }, incarnation, state: "alive", leaving: false, time: 0 };
   });
   const state = { members, time: 0, eventTime: 0, events: [] };
   for (const host of network.hosts) {

@@ -6,7 +6,7 @@ import { utf8 } from "../../src/util/bytes.ts";
 import { startPool } from "./network.ts";
 import { printEffect } from "./print.ts";
 
-/** The run covers loss, crashes, stalls, departures, events, an anchor's leaves and coordinates. */
+/** The run covers loss, crashes, stalls, departures, events, a hub's leaves and coordinates. */
 export function traceHash(seed: number): string {
   const network = startPool(24, { seed, loss: 0.05, latencyMs: 3, timings: { reconnectIntervalMs: 5000 } });
   let hash = 0n;

@@ -17,7 +17,7 @@ import { optionsOf, VERSIONS } from "./network.ts";
 import { printEffect } from "./print.ts";
 
 export function recordOf(name: string): MemberRecord {
-  return { name, address: `${name}:8301`, anchor: null, tags: {}, versions: VERSIONS };
+  return { name, address: `${name}:8301`, hub: null, tags: {}, versions: VERSIONS };
 }
 
 /** `alive:b@1`, `suspect:b@1:c`, `dead:b@1:c`, `join:b@3`, `leave:b@3[:prune]`, `event:name@3`. */

@@ -111,7 +111,7 @@ test("gossip: a full queue evicts the most-sent update", () => {
   assert.equal(queue.overflowed, 1, "one that takes the place of another needs no room");
 });
 
-test("gossip: an anchor resends every update until its leaf member acknowledges it", () => {
+test("gossip: a hub resends every update until its leaf member acknowledges it", () => {
   const outbox = new Outbox(10);
   const queue = new UpdateQueue(10);
   outbox.put(queue.put(alive("a")));

@@ -13,7 +13,7 @@ const DEV = testConfig({ flags: ["-dev"] });
 /** What a URL in `retry_join` sets. */
 const LEAF = {
   gossipWan: null,
-  anchor: EDGE,
+  hub: EDGE,
   disableCoordinates: true,
   timings: { ...DEV.timings, antiEntropyIntervalMs: 900_000 },
 };

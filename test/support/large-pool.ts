@@ -16,7 +16,7 @@ export function joinOfMany(
 ): Uint8Array<ArrayBuffer> {
   const members = Array.from({ length: count }, (_, at): MemberRow => {
     const tags = toUserMap(Object.entries({ role: "node", dc: "dc1", segment: "", id: newId(), levels: "1-6" }));
-    const member = { name: `worker-${newId()}`, address: addressOf(at), anchor: null, tags, versions: MEMBER_VERSIONS };
+    const member = { name: `worker-${newId()}`, address: addressOf(at), hub: null, tags, versions: MEMBER_VERSIONS };
     return { member, incarnation: 1, state: "alive", leaving: false, time: 0 };
   });
   const state = { members, time: 1, eventTime: 1, events: [] };

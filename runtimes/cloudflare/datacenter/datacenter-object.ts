@@ -30,7 +30,7 @@ import { configOf, sizeNote } from "./agent-settings.ts";
 import { answerClaim, ownDatacenter } from "./jurisdiction-claim.ts";
 import { withKeptInvitation } from "./kept-invitation.ts";
 import { answerNewName } from "./known-names.ts";
-import { anchorOf } from "./leaf-sockets.ts";
+import { hubOf } from "./leaf-sockets.ts";
 import { ManagementToken } from "./management-token.ts";
 import { serveCall } from "./datacenter-calls.ts";
 import { withinMemory } from "./plain-requests.ts";
@@ -223,7 +223,7 @@ export class DatacenterObject {
       storage,
       objects: DATACENTER,
       checkers: CHECKER === undefined ? null : { objects: CHECKER, datacenter, regions },
-      anchor: anchorOf(this.#sockets),
+      hub: hubOf(this.#sockets),
       wake: () => running?.wake(),
       busyChanged: () => this.#checkIdle(),
     });

@@ -1,8 +1,8 @@
 // The sockets of leaves: client agents on machines that belong to this datacenter. Each holds a WebSocket open to show
-// that it is alive (src/agent/pool/anchor-pool.ts). Its member record is stored in the socket's attachment, and
+// that it is alive (src/agent/pool/hub-pool.ts). Its member record is stored in the socket's attachment, and
 // Cloudflare answers its pings.
 import { CLOSED, LEAF_PATH } from "../../../src/agent/pool/leaf-messages.ts";
-import type { Anchor, AnchorLink } from "../../../src/platform.ts";
+import type { Hub, HubLink } from "../../../src/platform.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { attach, attachmentOf, hangUp, type ObjectSockets, type SocketPurpose } from "./sockets.ts";
 
@@ -22,20 +22,20 @@ export const leaves: SocketPurpose = {
   serves: (path) => path === LEAF_PATH,
   admit: () => ({ attachment: { id: crypto.randomUUID(), record: "", sinceMs: Date.now() } satisfies Attachment }),
   message(socket, data, { running, sockets }) {
-    if (typeof data === "string") running.agent.lan.anchor?.message(linkOf(socket, sockets), data);
+    if (typeof data === "string") running.agent.lan.hub?.message(linkOf(socket, sockets), data);
     else hangUp(socket, CLOSED.refused, "agents must send text frames");
   },
   closed(socket, _code, _reason, { running, sockets }) {
-    running.agent.lan.anchor?.closed(linkOf(socket, sockets));
+    running.agent.lan.hub?.closed(linkOf(socket, sockets));
   },
 };
 
-/** Implements `Anchor` on the object's sockets. */
-export const anchorOf = (sockets: ObjectSockets): Anchor => ({
+/** Implements `Hub` on the object's sockets. */
+export const hubOf = (sockets: ObjectSockets): Hub => ({
   links: () => sockets.of(NAME).flatMap((socket) => (socket.readyState === OPEN ? [linkOf(socket, sockets)] : [])),
 });
 
-function linkOf(socket: ObjectSocket, sockets: ObjectSockets): AnchorLink {
+function linkOf(socket: ObjectSocket, sockets: ObjectSockets): HubLink {
   const { id, sinceMs } = attachmentOf<Attachment>(socket);
   return {
     id,

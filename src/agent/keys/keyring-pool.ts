@@ -82,7 +82,7 @@ interface Call {
 export const KEYRING_EVENT = "proconsul:keyring";
 
 const TIMEOUT_MS = 5000;
-/** A leaf receives an event only on its next call to its anchor. */
+/** A leaf receives an event only on its next call to its hub. */
 const LEAF_TIMEOUT_MS = 10_000;
 /** Older events are ignored, since events are replayed to members that were away. */
 const EVENT_AGE_MS = 60_000;

@@ -1,4 +1,4 @@
-// Chooses the agent's LAN pool: a leaf pool if `retry_join` names a URL, an anchor pool if the platform holds the
+// Chooses the agent's LAN pool: a leaf pool if `retry_join` names a URL, a hub pool if the platform holds the
 // sockets of leaves, and a gossip pool otherwise.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView } from "../../gossip/types.ts";
@@ -11,7 +11,7 @@ import type { Meter } from "../../util/metric-instruments.ts";
 import { ORIGIN } from "../../util/vivaldi.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { Logs } from "../telemetry/logger.ts";
-import { AnchorPool } from "./anchor-pool.ts";
+import { HubPool } from "./hub-pool.ts";
 import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
 import { poolSettings } from "./gossip-settings.ts";
 import { SERVER_TAG } from "./join-refusals.ts";
@@ -32,27 +32,27 @@ export interface PooledAgent extends AgentBasics {
 
 /** Dependencies of `LanPools`. */
 export interface LanPoolsOptions {
-  /** Null if the platform is an anchor. */
+  /** Null if the platform is a hub. */
   readonly ways: PoolConstructors | null;
   readonly agent: PooledAgent;
-  /** Used to call an anchor. */
+  /** Used to call a hub. */
   readonly client: PeerClient;
   readonly listener: PoolListener;
-  /** Called each time an anchor admits this agent. */
+  /** Called each time a hub admits this agent. */
   attached(): void;
-  /** For an anchor: the catalog's nodes, or null while the catalog cannot be read. */
+  /** For a hub: the catalog's nodes, or null while the catalog cannot be read. */
   nodes(except: readonly string[]): readonly PoolNode[] | null;
 }
 
-/** Exactly one of `gossip`, `leaf` and `anchor` is set, and `pool` refers to it. */
+/** Exactly one of `gossip`, `leaf` and `hub` is set, and `pool` refers to it. */
 export class LanPools {
   readonly gossip: GossipPool | null;
   readonly leaf: LeafPool | null;
-  readonly anchor: AnchorPool | null;
+  readonly hub: HubPool | null;
   readonly pool: LanPool;
   readonly #given: Pick<PoolOptions, "datacenter">;
 
-  /** @throws OperationalError `unsupported` if the platform cannot connect to an anchor. */
+  /** @throws OperationalError `unsupported` if the platform cannot connect to a hub. */
   constructor(options: LanPoolsOptions) {
     const { agent, ways, client, listener, attached, nodes } = options;
     const { config, platform, timers, logs, metrics: meter, encryption } = agent;
@@ -67,21 +67,21 @@ export class LanPools {
         "this agent runs in a Worker: it cannot join other agents by retry_join or gossip",
       );
     };
-    this.leaf = config.anchor === "" ? null : needs().leaf({ ...given, ...anchorOf(config, platform), attached });
-    this.anchor =
-      platform.anchor === undefined
+    this.leaf = config.hubUrl === "" ? null : needs().leaf({ ...given, ...hubConnection(config, platform), attached });
+    this.hub =
+      platform.hub === undefined
         ? null
-        : new AnchorPool({
+        : new HubPool({
             ...given,
-            anchor: platform.anchor,
+            hub: platform.hub,
             blobs: platform.blobs,
             nodes,
             log: logs.logger(`${module}.lan`),
             reconnectTimeoutMs: config.gossipLan.reconnectTimeoutMs,
             wall: () => platform.wall(),
           });
-    this.gossip = this.leaf === null && this.anchor === null ? needs().gossip(given) : null;
-    this.pool = (this.leaf ?? this.anchor ?? this.gossip) as LanPool;
+    this.gossip = this.leaf === null && this.hub === null ? needs().gossip(given) : null;
+    this.pool = (this.leaf ?? this.hub ?? this.gossip) as LanPool;
   }
 
   /** Joins those addresses that have no live member. Does nothing without gossip. @throws as `join` does. */
@@ -128,14 +128,14 @@ export class LanPools {
   }
 }
 
-function anchorOf(
-  { anchor, gatewayToken: token }: AgentConfig,
+function hubConnection(
+  { hubUrl, gatewayToken: token }: AgentConfig,
   platform: Platform,
-): { anchor: string; token: string; webSocket: NonNullable<Platform["webSocket"]> } {
+): { hubUrl: string; token: string; webSocket: NonNullable<Platform["webSocket"]> } {
   const webSocket = platform.webSocket?.bind(platform);
-  if (webSocket !== undefined) return { anchor, token, webSocket };
+  if (webSocket !== undefined) return { hubUrl, token, webSocket };
   throw new OperationalError(
     "unsupported",
-    `retry_join ${anchor}: this runtime has no WebSocket client, so it cannot join by URL`,
+    `retry_join ${hubUrl}: this runtime has no WebSocket client, so it cannot join by URL`,
   );
 }

@@ -48,8 +48,8 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
       limits: { ...GOSSIP_LIMITS, userEventBytes: EVENT_BYTES_MAX },
       mergeRules: kind === "lan" ? lanRules(datacenter) : WAN_RULES,
       allowedNetworks: pool.allowedCidrs.length > 0 ? pool.allowedCidrs : null,
-      // Leaves use servers as anchors, since servers are long-lived.
-      anchorTag: kind === "lan" ? SERVER_TAG : null,
+      // Leaves use servers as hubs, since servers are long-lived.
+      hubTag: kind === "lan" ? SERVER_TAG : null,
       reconnectTimeoutTag: kind === "lan" ? RECONNECT_TIMEOUT_TAG : null,
       identityTag: "id",
       coordinates: !config.disableCoordinates,

@@ -1,6 +1,6 @@
-// The WebSocket messages between a leaf (leaf-pool.ts) and its anchor (anchor-pool.ts), sent as JSON in text frames. A
-// leaf cannot be called, so its anchor represents it in the datacenter. Leaves also send a plain `ping`, which the
-// anchor's platform answers with `pong` even during hibernation.
+// The WebSocket messages between a leaf (leaf-pool.ts) and its hub (hub-pool.ts), sent as JSON in text frames. A
+// leaf cannot be called, so its hub represents it in the datacenter. Leaves also send a plain `ping`, which the
+// hub's platform answers with `pong` even during hibernation.
 import type { MemberEventKind, MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import {
@@ -18,7 +18,7 @@ import {
 
 /** Where a leaf opens its WebSocket. */
 export const LEAF_PATH = "/rpc/1/leaf";
-/** The keepalive frame. It does not wake the anchor. */
+/** The keepalive frame. It does not wake the hub. */
 export const PING_TEXT = "ping";
 /** The reply to `PING_TEXT`. */
 export const PONG_TEXT = "pong";
@@ -37,8 +37,8 @@ export type LeafMessage =
   | { type: "event"; ref: number; name: string; payload: Uint8Array; coalesce: boolean }
   | { type: "force-leave"; ref: number; name: string; prune: boolean };
 
-/** A message from an anchor. */
-export type AnchorMessage =
+/** A message from a hub. */
+export type HubMessage =
   /** The leaf was admitted. Lists all members, including the leaf. */
   | { type: "welcome"; members: readonly MemberView[] }
   | { type: "member"; event: MemberEventKind; member: MemberView }
@@ -49,20 +49,19 @@ export type AnchorMessage =
   | { type: "refused"; why: string }
   | { type: "left" };
 
-/** The close codes that an anchor uses. */
+/** The close codes that a hub uses. */
 export const CLOSED = { left: 4000, replaced: 4001, silent: 4002, refused: 4003 } as const;
 
 /** Encodes a message as JSON, with bytes in base64. */
-export function encodeMessage(message: LeafMessage | AnchorMessage): string {
+export function encodeMessage(message: LeafMessage | HubMessage): string {
   return JSON.stringify(message, (_key, value: unknown) => (value instanceof Uint8Array ? encodeBase64(value) : value));
 }
 
 /** Decodes a leaf's message. Returns null if it is invalid. */
 export const decodeLeafMessage = (text: string): LeafMessage | null => read(leafForms, text) as LeafMessage | null;
 
-/** Decodes an anchor's message. Returns null if it is invalid. */
-export const decodeAnchorMessage = (text: string): AnchorMessage | null =>
-  read(anchorForms, text) as AnchorMessage | null;
+/** Decodes a hub's message. Returns null if it is invalid. */
+export const decodeHubMessage = (text: string): HubMessage | null => read(hubForms, text) as HubMessage | null;
 
 const versions = object({
   protocolMin: int,
@@ -90,8 +89,8 @@ const memberFields = object({
   status: oneOf(statuses),
   incarnation: int,
 });
-/** The `anchor` field is ignored, since the sender is the only anchor. */
-const member: Decoder<MemberView> = (value, path) => ({ ...memberFields(value, path), anchor: null });
+/** The `hub` field is ignored, since the sender is the only hub. */
+const member: Decoder<MemberView> = (value, path) => ({ ...memberFields(value, path), hub: null });
 
 const leafForms: Forms = {
   hello: object({ name: string, tags: map(string), versions }),
@@ -99,7 +98,7 @@ const leafForms: Forms = {
   event: object({ ref: int, name: string, payload: bytes, coalesce: bool }),
   "force-leave": object({ ref: int, name: string, prune: bool }),
 };
-const anchorForms: Forms = {
+const hubForms: Forms = {
   welcome: object({ members: list(member) }),
   member: object({ event: oneOf(kinds), member }),
   event: object({ time: int, name: string, payload: bytes, coalesce: bool }),

@@ -1,5 +1,5 @@
 // The pool of a client agent that joins by URL (`retry_join = ["https://…"]`). It keeps a WebSocket open to that
-// anchor, which proves that the leaf is alive and delivers member updates and events. A leaf receives no calls.
+// hub, which proves that the leaf is alive and delivers member updates and events. A leaf receives no calls.
 import type { RetryJoin } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
@@ -12,9 +12,9 @@ import { backoffMs } from "../../util/backoff.ts";
 import { Random, seedOf } from "../../util/random.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
 import {
-  type AnchorMessage,
+  type HubMessage,
   CLOSED,
-  decodeAnchorMessage,
+  decodeHubMessage,
   encodeMessage,
   LEAF_PATH,
   type LeafMessage,
@@ -30,14 +30,14 @@ import type { PoolListener, PoolOptions } from "./gossip-pool.ts";
 /** Dependencies of `LeafPool`. */
 export interface LeafPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers" | "logs" | "module"> {
   /** `https://host[:port]`. */
-  readonly anchor: string;
+  readonly hubUrl: string;
   readonly token: string;
   readonly retryJoin: RetryJoin;
   readonly client: PeerClient;
   readonly platform: Pick<Platform, "random">;
   readonly webSocket: NonNullable<Platform["webSocket"]>;
   readonly listener: Omit<PoolListener, "failed">;
-  /** Called each time the anchor admits this agent. */
+  /** Called each time the hub admits this agent. */
   attached(): void;
 }
 
@@ -63,10 +63,10 @@ export class LeafPool implements LanPool {
   readonly #members = new Map<string, MemberView>();
   readonly #waiters = new Map<number, Waiter>();
   #self: MemberView;
-  #link: PingedSocket<AnchorMessage> | null = null;
+  #link: PingedSocket<HubMessage> | null = null;
   /** Receives the result of the pending join: "" if admitted, otherwise the error. */
   #entering: ((why: string) => void) | null = null;
-  /** Called when the anchor acknowledges the leave. */
+  /** Called when the hub acknowledges the leave. */
   #leaving: (() => void) | null = null;
   #isAttached = false;
   #wasAttached = false;
@@ -81,7 +81,7 @@ export class LeafPool implements LanPool {
     const { name, tags, versions } = gossip;
     this.#log = logs.logger(`${module}.lan`);
     this.#random = new Random(seedOf(platform.random(4)));
-    this.#self = { name, address: "", anchor: null, tags, versions, status: "alive", incarnation: 0 };
+    this.#self = { name, address: "", hub: null, tags, versions, status: "alive", incarnation: 0 };
     this.#joiner = new Joiner({
       kind: "lan",
       timers,
@@ -104,9 +104,9 @@ export class LeafPool implements LanPool {
     return [this.#self, ...this.#members.values()].sort(byName);
   }
 
-  /** Empty until this agent is first admitted. After that, requests go to the anchor even while the socket is down. */
+  /** Empty until this agent is first admitted. After that, requests go to the hub even while the socket is down. */
   get servers(): Peer[] {
-    return this.#wasAttached ? [{ id: "", address: this.#options.anchor }] : [];
+    return this.#wasAttached ? [{ id: "", address: this.#options.hubUrl }] : [];
   }
 
   start(): Promise<void> {
@@ -117,7 +117,7 @@ export class LeafPool implements LanPool {
   }
 
   join(): Promise<never> {
-    const why = `this agent is a client of ${this.#options.anchor} (retry_join) and cannot join other agents`;
+    const why = `this agent is a client of ${this.#options.hubUrl} (retry_join) and cannot join other agents`;
     return Promise.reject(new OperationalError("refused", why));
   }
 
@@ -137,7 +137,7 @@ export class LeafPool implements LanPool {
 
   loopDelay(): void {}
 
-  /** Notifies the anchor. Without a connection, this agent will be marked failed instead. */
+  /** Notifies the hub. Without a connection, this agent will be marked failed instead. */
   async leave(): Promise<void> {
     this.#joiner.stop();
     this.#isStopped = true;
@@ -174,19 +174,19 @@ export class LeafPool implements LanPool {
   // --------------------------------------------------------------------------------------------------------- entering
 
   async #enter(): Promise<JoinResult> {
-    const { anchor } = this.#options;
+    const { hubUrl } = this.#options;
     const why = await this.#attempt();
     if (why === "") return { contacted: 1, names: new Map(), failures: [] };
-    const text = why.startsWith(`${anchor}: `) ? why.slice(anchor.length + 2) : why;
-    return { contacted: 0, names: new Map(), failures: [{ address: anchor, reason: "unreachable", text }] };
+    const text = why.startsWith(`${hubUrl}: `) ? why.slice(hubUrl.length + 2) : why;
+    return { contacted: 0, names: new Map(), failures: [{ address: hubUrl, reason: "unreachable", text }] };
   }
 
   /** Tries to join once. Resolves to "" if admitted, otherwise to the error message. */
   async #attempt(): Promise<string> {
-    const { anchor, datacenter, client, timers, token, webSocket: open } = this.#options;
+    const { hubUrl, datacenter, client, timers, token, webSocket: open } = this.#options;
     // Make a plain call first, since some runtimes do not report why a WebSocket was refused.
     try {
-      await client.call({ id: "", address: anchor }, PING_PATH, NOTHING, TIMEOUT_MS);
+      await client.call({ id: "", address: hubUrl }, PING_PATH, NOTHING, TIMEOUT_MS);
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
       return error.code === "no-path-to-datacenter"
@@ -199,14 +199,14 @@ export class LeafPool implements LanPool {
         this.#entering = null;
         resolve(why);
       };
-      const url = `${anchor.replace(/^http/, "ws")}${LEAF_PATH}?dc=${encodeURIComponent(datacenter)}`;
+      const url = `${hubUrl.replace(/^http/, "ws")}${LEAF_PATH}?dc=${encodeURIComponent(datacenter)}`;
       this.#link = new PingedSocket({
         open,
         url,
         headers: token === "" ? {} : { Authorization: `Bearer ${token}` },
         timers,
         opened: () => this.#link?.send(this.#hello()),
-        decode: decodeAnchorMessage,
+        decode: decodeHubMessage,
         message: (message) => this.#heard(message),
         closed: (code, why) => this.#closed(code, why),
       });
@@ -219,7 +219,7 @@ export class LeafPool implements LanPool {
   }
 
   #closed(code: number, why: string): void {
-    const { listener, anchor } = this.#options;
+    const { listener, hubUrl } = this.#options;
     const wasAttached = this.#isAttached;
     this.#link = null;
     this.#lost();
@@ -228,9 +228,9 @@ export class LeafPool implements LanPool {
     if (!wasAttached || this.#isStopped) return;
     if (code === CLOSED.replaced) {
       this.#log.error("another agent has joined with the same name and node id: this agent must stop");
-      return listener.nameLost(anchor);
+      return listener.nameLost(hubUrl);
     }
-    this.#log.warn("lost the connection to the Worker", { anchor, error: why });
+    this.#log.warn("lost the connection to the Worker", { hubUrl, error: why });
     this.#again(0);
   }
 
@@ -247,17 +247,17 @@ export class LeafPool implements LanPool {
 
   #lost(): void {
     this.#isAttached = false;
-    const { timers, anchor } = this.#options;
+    const { timers, hubUrl } = this.#options;
     for (const { timer, reject } of this.#waiters.values()) {
       timers.cancel(timer);
-      reject(new OperationalError("outcome-unknown", `${anchor}: the connection was lost before an answer came`));
+      reject(new OperationalError("outcome-unknown", `${hubUrl}: the connection was lost before an answer came`));
     }
     this.#waiters.clear();
   }
 
   // --------------------------------------------------------------------------------------------------------- messages
 
-  #heard(message: AnchorMessage): void {
+  #heard(message: HubMessage): void {
     const { listener, timers } = this.#options;
     switch (message.type) {
       case "welcome":
@@ -312,16 +312,16 @@ export class LeafPool implements LanPool {
   }
 
   #ask(message: (ref: number) => LeafMessage): Promise<boolean> {
-    const { timers, anchor } = this.#options;
+    const { timers, hubUrl } = this.#options;
     const link = this.#link;
     if (link === null || !this.#isAttached)
-      return Promise.reject(new OperationalError("unreachable", `${anchor}: not connected`));
+      return Promise.reject(new OperationalError("unreachable", `${hubUrl}: not connected`));
     this.#lastRef += 1;
     const ref = this.#lastRef;
     return new Promise((resolve, reject) => {
       const timer = timers.after(TIMEOUT_MS, () => {
         this.#waiters.delete(ref);
-        reject(new OperationalError("timeout", `${anchor}: no answer in time`));
+        reject(new OperationalError("timeout", `${hubUrl}: no answer in time`));
       });
       this.#waiters.set(ref, { resolve, reject, timer });
       link.send(encodeMessage(message(ref)));

@@ -1,11 +1,11 @@
-// Pool constructors are passed in to the agent, so that an anchor-only bundle (anchor-pool.ts) has no gossip code.
+// Pool constructors are passed in to the agent, so that a hub-only bundle (hub-pool.ts) has no gossip code.
 import { LeafPool, type LeafPoolOptions } from "./leaf-pool.ts";
 import { GossipPool, type PoolOptions } from "./gossip-pool.ts";
 
 /** A constructor for each kind of pool. */
 export interface PoolConstructors {
   gossip(options: PoolOptions): GossipPool;
-  /** For a client agent that joins an anchor by URL. */
+  /** For a client agent that joins a hub by URL. */
   leaf(options: LeafPoolOptions): LeafPool;
 }
 

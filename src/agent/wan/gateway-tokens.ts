@@ -1,5 +1,5 @@
 // Picks the token for each URL that an agent calls: gateways of other datacenters (`remote_datacenters`), a client
-// agent's anchor, and the witness of two servers.
+// agent's hub, and the witness of two servers.
 import type { AgentConfig, RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
@@ -11,7 +11,7 @@ export interface GatewayTokensOptions {
   readonly others: Peers;
   readonly platform: Pick<Platform, "fetch" | "tls">;
   readonly timers: Timers;
-  readonly config: Pick<AgentConfig, "anchor" | "datacenter" | "gatewayToken" | "witness">;
+  readonly config: Pick<AgentConfig, "hubUrl" | "datacenter" | "gatewayToken" | "witness">;
   /** Returns the current list, which a reload can change. */
   remoteDatacenters(): readonly RemoteDatacenter[];
 }
@@ -19,7 +19,7 @@ export interface GatewayTokensOptions {
 /** Returns a transport that reaches both ordinary agents and these URLs. */
 export function gatewayPeers(options: GatewayTokensOptions): GatewayPeers {
   const { others, platform, timers, config, remoteDatacenters } = options;
-  const { anchor, datacenter, gatewayToken, witness } = config;
+  const { hubUrl, datacenter, gatewayToken, witness } = config;
   return new GatewayPeers({
     others,
     fetch(request, at) {
@@ -30,11 +30,11 @@ export function gatewayPeers(options: GatewayTokensOptions): GatewayPeers {
     },
     timers,
     token(at) {
-      if (at === anchor) return gatewayToken;
+      if (at === hubUrl) return gatewayToken;
       if (at === witness?.address) return witness.token;
       return remoteDatacenters().find(({ address }) => address === at)?.token ?? null;
     },
-    // One anchor address may serve several datacenters.
-    query: (at) => (at === anchor ? `?dc=${encodeURIComponent(datacenter)}` : ""),
+    // One hub address may serve several datacenters.
+    query: (at) => (at === hubUrl ? `?dc=${encodeURIComponent(datacenter)}` : ""),
   });
 }

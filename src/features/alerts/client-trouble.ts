@@ -74,7 +74,7 @@ export function announceTrouble(agent: Agent): FeaturePart {
     checkAfter(trouble === "" ? CHECK_MS : CONFIRM_MS, trouble);
   };
   return {
-    // An anchor reads no such tag.
+    // A hub reads no such tag.
     start: () => void (lan.gossip === null || checkAfter(CHECK_MS, "")),
     stop() {
       isStopped = true;

@@ -47,8 +47,8 @@ const ofNode = jsonEncoding<readonly NodeCoordinate[]>("coordinates", stringifyJ
 
 function ifEnabled(handle: RouteRow["handle"]): RouteRow["handle"] {
   return (c) => {
-    // An anchor never measures its own coordinate, but it serves those that others have stored.
-    if (c.agent.config.disableCoordinates && c.agent.platform.anchor === undefined)
+    // A hub never measures its own coordinate, but it serves those that others have stored.
+    if (c.agent.config.disableCoordinates && c.agent.platform.hub === undefined)
       throw new OperationalError("refused", "Coordinate support disabled", { status: 401 });
     return handle(c);
   };

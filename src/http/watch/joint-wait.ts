@@ -41,7 +41,7 @@ export class JointWait {
   #isClosed = false;
 
   constructor(agent: HandlerAgent, datacenter: string, watches: number) {
-    const mayUseGateway = agent.config.anchor !== "" || (datacenter !== "" && datacenter !== agent.datacenter);
+    const mayUseGateway = agent.config.hubUrl !== "" || (datacenter !== "" && datacenter !== agent.datacenter);
     this.#agent = agent;
     this.#isOn = mayUseGateway && watches > ALONE_MAX;
   }

@@ -1,4 +1,4 @@
-// When a leaf calls its anchor and when it stops, on virtual time.
+// When a leaf calls its hub and when it stops, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
@@ -10,13 +10,13 @@ import type { PeerClient } from "../../../src/rpc/peer-calls.ts";
 import { testConfig } from "../../support/agent.ts";
 import { VirtualTime } from "../local/local-fixture.ts";
 
-const ANCHOR = "https://edge.example";
+const HUB = "https://edge.example";
 
-/** A leaf whose anchor accepts it, with a count of its calls. */
+/** A leaf whose hub accepts it, with a count of its calls. */
 class Setting {
   readonly time = new VirtualTime();
   calls = 0;
-  /** How long the anchor takes to answer a call. */
+  /** How long the hub takes to answer a call. */
   slownessMs = 0;
   readonly sockets: SocketListener[] = [];
   readonly pool: LeafPool;
@@ -28,10 +28,10 @@ class Setting {
       if (this.slownessMs > 0) await new Promise<void>((resolve) => void timers.after(this.slownessMs, resolve));
       return new Uint8Array(0);
     };
-    const retryJoin = { addresses: [ANCHOR], intervalMs: 1000, attemptsMax: 0 };
+    const retryJoin = { addresses: [HUB], intervalMs: 1000, attemptsMax: 0 };
     this.pool = new LeafPool({
       ...poolSettings(testConfig({}), "lan"),
-      anchor: ANCHOR,
+      hub: HUB,
       token: "",
       retryJoin,
       timers,
@@ -55,7 +55,7 @@ class Setting {
   }
 }
 
-test("a leaf agent reconnects to a lost anchor, unless it was stopped", async () => {
+test("a leaf agent reconnects to a lost hub, unless it was stopped", async () => {
   for (const when of ["while it is in", "before it tries again", "while it tries again"]) {
     const setting = new Setting();
     const { pool, time } = setting;

@@ -45,7 +45,7 @@ const alive = (incarnation: number): Update => ({
   member: {
     name: "c1",
     address: "10.0.0.1:8301",
-    anchor: null,
+    hub: null,
     tags: { role: "node", dc: "dc1", id: ID, levels: levelsText() },
     versions: MEMBER_VERSIONS,
   },

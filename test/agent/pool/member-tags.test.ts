@@ -29,7 +29,7 @@ const config = (change: Partial<AgentConfig> = {}): AgentConfig => ({
 const view = (tags: Tags, change: Partial<MemberView> = {}): MemberView => ({
   name: "n1",
   address: "10.0.0.1:8301",
-  anchor: null,
+  hub: null,
   tags,
   versions: MEMBER_VERSIONS,
   status: "alive",

@@ -45,8 +45,8 @@ test("a member of 0.7.0 joins although it lists an older one, which is left out"
   const own = network.member("own");
   await own.start();
   const row = (member: TestMember, levels: string): PoolState["members"][number] => {
-    const { name, address, tags, versions, anchor } = member.pool.self;
-    const record = { name, address, anchor, tags: { ...tags, levels }, versions };
+    const { name, address, tags, versions, hub } = member.pool.self;
+    const record = { name, address, hub, tags: { ...tags, levels }, versions };
     return { member: record, incarnation: 1, state: "alive", leaving: false, time: 0 };
   };
   const members = [row(network.member("old"), "1-4"), row(network.member("recent"), "1-5")];

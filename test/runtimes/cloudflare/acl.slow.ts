@@ -124,7 +124,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
     await acl.manage("/v1/kv/a", 1);
     const { secret } = await acl.token(readKeys("a"));
     const config = { acl: { enabled: true, default_policy: "deny" } };
-    const leaf = await Leaf.make({ anchor: acl.worker.base, token, node: "leaf", dc: "dc1", config });
+    const leaf = await Leaf.make({ hub: acl.worker.base, token, node: "leaf", dc: "dc1", config });
     t.after(() => leaf.dispose());
     await leaf.start();
     assert.equal(await leaf.text(`/v1/kv/a?raw&token=${secret}`), "1");

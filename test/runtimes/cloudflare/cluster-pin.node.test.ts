@@ -40,8 +40,8 @@ test("a client that has pinned a Worker's cluster still reaches its other datace
   assert.deepEqual(await ask(`/v1/kv/a?dc=dc2&proconsul-cluster=${id}`, "PUT"), [200, null]);
 });
 
-test("a leaf has the cluster ID of its anchor", async (t) => {
-  const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "dc1", anchor: worker.base });
+test("a leaf has the cluster ID of its hub", async (t) => {
+  const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "dc1", hub: worker.base });
   t.after(() => leaf.dispose());
   await leaf.start();
   assert.deepEqual(await leaf.json(`/v1/kv/a?keys&proconsul-cluster=${id}`), ["a"]);

@@ -10,7 +10,7 @@ import { childEnvironment, type RuntimeName, toolCommand } from "../../system/co
 /** How to start the agent. */
 export interface LeafOptions {
   /** The Worker's address. */
-  anchor: string;
+  hub: string;
   token?: string;
   node: string;
   dc: string;
@@ -36,7 +36,7 @@ export class Leaf {
     this.dnsPort = dns;
   }
 
-  static async make({ anchor, token, node, dc, runtime = "node", program, config = {} }: LeafOptions): Promise<Leaf> {
+  static async make({ hub, token, node, dc, runtime = "node", program, config = {} }: LeafOptions): Promise<Leaf> {
     const dir = mkdtempSync(join(tmpdir(), "proconsul-leaf-"));
     const [http, dns] = (await freePorts(2)) as [number, number];
     const file = join(dir, "agent.json");
@@ -49,7 +49,7 @@ export class Leaf {
       `-node=${node}`,
       `-data-dir=${join(dir, "data")}`,
       `-config-file=${file}`,
-      `-retry-join=${anchor}`,
+      `-retry-join=${hub}`,
       "-bind=127.0.0.1",
       `-http-port=${http}`,
       `-dns-port=${dns}`,

@@ -36,7 +36,7 @@ async function startWorker(t: TestContext, { datacenters = "first,edge", ...at }
   return worker;
 }
 
-async function makeLeaf(t: TestContext, options: Partial<LeafOptions> & { anchor: string }): Promise<Leaf> {
+async function makeLeaf(t: TestContext, options: Partial<LeafOptions> & { hub: string }): Promise<Leaf> {
   const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "edge", ...options });
   t.after(() => leaf.dispose());
   return leaf;
@@ -63,7 +63,7 @@ for (const runtime of ["node", "bun", "deno"] as const)
   test(`an agent on ${runtime} works as a client agent of a Worker datacenter`, async (t) => {
     const worker = await startWorker(t);
     const service = { name: "web", port: 8080, address: "10.1.2.3", check: { ttl: "1h", status: "passing" } };
-    const leaf = await makeLeaf(t, { anchor: worker.base, runtime, config: { services: [service] } });
+    const leaf = await makeLeaf(t, { hub: worker.base, runtime, config: { services: [service] } });
     await leaf.start();
 
     await eventuallyWorks("its service is in the catalog", async () => {
@@ -113,8 +113,8 @@ for (const runtime of ["node", "bun", "deno"] as const)
 
 test("Worker: a client agent turns critical when killed, recovers on restart, and disappears when removed", async (t) => {
   const worker = await startWorker(t);
-  const leaf = await makeLeaf(t, { anchor: worker.base });
-  const other = await makeLeaf(t, { anchor: worker.base, node: "m2" });
+  const leaf = await makeLeaf(t, { hub: worker.base });
+  const other = await makeLeaf(t, { hub: worker.base, node: "m2" });
   await leaf.start();
   await other.start();
   await eventuallyWorks("they know each other", async () => (await memberOf(leaf, "m2")) === ALIVE);
@@ -141,7 +141,7 @@ test("Worker: a client agent turns critical when killed, recovers on restart, an
 
 test("client agents reconnect to a reset Durable Object before they are marked as failed", async (t) => {
   const worker = await startWorker(t);
-  const leaf = await makeLeaf(t, { anchor: worker.base });
+  const leaf = await makeLeaf(t, { hub: worker.base });
   await leaf.start();
   await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const { ModifyIndex } = (await ask<HealthCheck[]>(worker, "/v1/health/node/m1"))[0] as HealthCheck;
@@ -161,7 +161,7 @@ test("client agents reconnect to a reset Durable Object before they are marked a
 test("a Durable Object sleeps despite its agents' connections and pings, and still delivers later changes", async (t) => {
   // Use one datacenter, because federated objects keep each other awake.
   const worker = await startWorker(t, { datacenters: "edge" });
-  const leaf = await makeLeaf(t, { anchor: worker.base });
+  const leaf = await makeLeaf(t, { hub: worker.base });
   await leaf.start();
   await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const alarms = (): Promise<{ rung: number }> => ask(worker, "/test/alarm");
@@ -182,7 +182,7 @@ test("client agents and their services reappear after a Worker restarts", async 
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const [port] = (await freePorts(1)) as [number];
   const first = await startWorker(t, { dir, port });
-  const leaf = await makeLeaf(t, { anchor: first.base, config: { services: [{ name: "web", port: 80 }] } });
+  const leaf = await makeLeaf(t, { hub: first.base, config: { services: [{ name: "web", port: 80 }] } });
   await leaf.start();
   const isThere = async (worker: LocalWorker): Promise<boolean> =>
     (await ask<unknown[]>(worker, "/v1/health/service/web?passing")).length === 1;
@@ -202,7 +202,7 @@ test("client agents and their services reappear after a Worker restarts", async 
 test("a failed join to a Worker reports the cause, such as a wrong token or duplicate name", async (t) => {
   const worker = await startWorker(t);
   const refused = async (options: Partial<LeafOptions>, why: RegExp): Promise<void> => {
-    const leaf = await makeLeaf(t, { anchor: worker.base, node: "m9", ...options });
+    const leaf = await makeLeaf(t, { hub: worker.base, node: "m9", ...options });
     leaf.launch();
     await eventuallyWorks(`${why} is said`, () => Promise.resolve(why.test(leaf.log))).catch((error: unknown) => {
       throw new Error(`${(error as Error).message}\n${leaf.log}`);
@@ -214,9 +214,9 @@ test("a failed join to a Worker reports the cause, such as a wrong token or dupl
     /Failed to join http:[^ ]*: it answered 403: its gateway_token must match/,
   );
   await refused({ dc: "elsewhere" }, /datacenter 'elsewhere' not found .*-datacenter to the Worker's datacenter/);
-  await refused({ anchor: "http://127.0.0.1:1" }, /Failed to join http:\/\/127.0.0.1:1: .*(ECONNREFUSED|bad port)/);
-  await refused({ anchor: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
-  const leaf = await makeLeaf(t, { anchor: worker.base });
+  await refused({ hub: "http://127.0.0.1:1" }, /Failed to join http:\/\/127.0.0.1:1: .*(ECONNREFUSED|bad port)/);
+  await refused({ hub: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
+  const leaf = await makeLeaf(t, { hub: worker.base });
   await leaf.start();
   await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   await refused({ node: "m1" }, /another agent is already named 'm1'/);

@@ -80,7 +80,7 @@ test("a Worker survives failed restores, and keeps the restored data through a r
 test("a client agent forwards a restore to its Worker, and refuses an oversized snapshot with advice", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
   t.after(() => worker.stop());
-  const leaf = await Leaf.make({ anchor: worker.base, node: "m1", dc: "dc1" });
+  const leaf = await Leaf.make({ hub: worker.base, node: "m1", dc: "dc1" });
   t.after(() => leaf.dispose());
   await leaf.start();
   await eventuallyWorks("it has joined", async () => (await leaf.put("/v1/kv/old", "value")).ok);

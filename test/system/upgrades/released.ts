@@ -10,6 +10,7 @@ import type { decode, encode } from "../../../src/codec/value.ts";
 import type { createAgent, OperationalError } from "../../../src/index.ts";
 import type { StateStore } from "../../../src/state/store.ts";
 import { sharedFolder } from "../../support/shared-folder.ts";
+import { withTodaysNames } from "./released-names.ts";
 
 /** The module's exports. It has its own classes, so `instanceof OperationalError` fails across versions. */
 export interface Release {
@@ -58,7 +59,7 @@ export function releasedTool(version: Version = LAST_RELEASE): string {
 
 /** A released version as a module. */
 export async function loadRelease(version: Version = LAST_RELEASE): Promise<Release> {
-  return (await import(pathToFileURL(join(dirname(releasedTool(version)), "module.mjs")).href)) as Release;
+  return withTodaysNames(await import(pathToFileURL(join(dirname(releasedTool(version)), "module.mjs")).href));
 }
 
 /** Starts a released version from this version's configuration. The copy has none of this version's classes. */

@@ -56,7 +56,7 @@ for (const [what, isReleased] of [
   test(`${what}: catalog, keys, events, failure, rejoin and leave all work`, async (t) => {
     const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker() });
     const leaf = await Leaf.make({
-      anchor: worker.base,
+      hub: worker.base,
       node: "m1",
       dc: "dc1",
       config: { services: [{ name: "web", port: 8080, check: { ttl: "1h", status: "passing" } }] },

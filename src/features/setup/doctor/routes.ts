@@ -185,7 +185,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       StartedMs: agent.startedWallMs,
       Managed: config.tls.isManaged,
       ...(!isWorker && isLoopbackOnly(config, agent.encryption.enabled, agent.reloaded) && { LoopbackOnly: true }),
-      OnWorkers: isWorker || config.anchor !== "",
+      OnWorkers: isWorker || config.hubUrl !== "",
       ...(platform.weakSecrets && { WeakSecrets: [...platform.weakSecrets] }),
       Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
       ...(idle.length > 0 && { IdleSettings: idle }),

@@ -1,14 +1,14 @@
 // The pool of a datacenter that sleeps, on a manual clock. It derives liveness from its agents' sockets.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AnchorPool } from "../../../src/agent/pool/anchor-pool.ts";
+import { HubPool } from "../../../src/agent/pool/hub-pool.ts";
 import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
-import { decodeAnchorMessage, encodeMessage, type AnchorMessage } from "../../../src/agent/pool/leaf-messages.ts";
+import { decodeHubMessage, encodeMessage, type HubMessage } from "../../../src/agent/pool/leaf-messages.ts";
 import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import { buildConfig } from "../../../src/config/agent-config.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
-import type { AnchorLink } from "../../../src/platform.ts";
+import type { HubLink } from "../../../src/platform.ts";
 import type { PoolNode } from "../../../src/server/leader/member-to-catalog.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 
@@ -27,11 +27,11 @@ const SILENT = 4002;
 const REFUSED = 4003;
 
 /** A socket as the runtime keeps it. */
-class Link implements AnchorLink {
+class Link implements HubLink {
   readonly id: string;
   record = "";
   heardAtMs: number;
-  readonly sent: AnchorMessage[] = [];
+  readonly sent: HubMessage[] = [];
   closedWith: number | null = null;
 
   constructor(id: string, at: number) {
@@ -44,7 +44,7 @@ class Link implements AnchorLink {
   }
 
   send(text: string): void {
-    this.sent.push(decodeAnchorMessage(text) as AnchorMessage);
+    this.sent.push(decodeHubMessage(text) as HubMessage);
   }
 
   close(code: number): void {
@@ -66,7 +66,7 @@ class World {
     return new Timers({ now: () => this.ms, wakeAt: () => {}, alarmAt: (at) => void (this.alarmAt = at) });
   }
 
-  async instance(): Promise<AnchorPool> {
+  async instance(): Promise<HubPool> {
     this.timers = this.#timers();
     const built = buildConfig({
       sources: [
@@ -81,9 +81,9 @@ class World {
       interfaces: null,
     });
     assert.ok("config" in built);
-    const pool = new AnchorPool({
+    const pool = new HubPool({
       ...poolSettings({ ...built.config, nodeId: uuidOf(0) }, "lan"),
-      anchor: { links: () => this.links.filter(({ closedWith }) => closedWith === null) },
+      hub: { links: () => this.links.filter(({ closedWith }) => closedWith === null) },
       blobs: this.blobs,
       timers: this.timers,
       log: new Logs({ report: () => {}, wall: () => this.ms }).logger("test"),
@@ -124,7 +124,7 @@ function hello(name: string, n: number, more: Record<string, string> = {}): stri
   return encodeMessage({ type: "hello", name, tags, versions: VERSIONS });
 }
 
-const statuses = (pool: AnchorPool): string[] =>
+const statuses = (pool: HubPool): string[] =>
   pool.members.filter(({ name }) => name !== "object").map(({ name, status }) => `${name} ${status}`);
 
 test("a new leaf agent and the other members learn of each other, and events reach everyone", async () => {
@@ -172,7 +172,7 @@ test("a leaf agent whose socket closes is marked as failed unless it reconnects 
   assert.deepEqual(statuses(pool), []);
 });
 
-test("a leaf agent must keep pinging to stay alive while its anchor hibernates", async () => {
+test("a leaf agent must keep pinging to stay alive while its hub hibernates", async () => {
   const world = new World();
   let pool = await world.instance();
   const a = world.open("a");
@@ -183,7 +183,7 @@ test("a leaf agent must keep pinging to stay alive while its anchor hibernates",
     pool = await world.instance();
     assert.deepEqual(statuses(pool), ["m1 alive", "m2 alive"]);
     assert.equal(world.alarmAt, world.ms + 60_000);
-    // While the anchor sleeps, only the alarm can run.
+    // While the hub sleeps, only the alarm can run.
     world.ms += 59_000;
     a.heardAtMs = world.ms;
     b.heardAtMs = world.ms;
@@ -199,7 +199,7 @@ test("a leaf agent must keep pinging to stay alive while its anchor hibernates",
   assert.deepEqual([a.closedWith, b.closedWith], [SILENT, SILENT]);
 });
 
-test("anchor: members have 30 seconds to reconnect after the runtime drops all sockets", async () => {
+test("hub: members have 30 seconds to reconnect after the runtime drops all sockets", async () => {
   const world = new World();
   world.nodes = [
     { name: "m1", id: uuidOf(1), address: "10.0.0.1", isPassing: true },
@@ -214,7 +214,7 @@ test("anchor: members have 30 seconds to reconnect after the runtime drops all s
   assert.deepEqual(world.said, ["update m1", "failed m2"]);
 });
 
-test("the anchor gives a refused leaf agent the reason, and replaces a reconnecting leaf's old socket", async () => {
+test("the hub gives a refused leaf agent the reason, and replaces a reconnecting leaf's old socket", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");

@@ -7,7 +7,7 @@
 // - The runtime drops all sockets (on a deploy): leaves have `RETURN_MS` after startup to reconnect.
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
-import type { Anchor, AnchorLink, Blobs } from "../../platform.ts";
+import type { Hub, HubLink, Blobs } from "../../platform.ts";
 import type { PoolNode } from "../../server/leader/member-to-catalog.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
@@ -15,15 +15,15 @@ import { isUuid, text, utf8 } from "../../util/bytes.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { hasOlderTags, olderMessage } from "./older-agents.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
-import { CLOSED, decodeLeafMessage, encodeMessage, type AnchorMessage, type LeafRecord } from "./leaf-messages.ts";
+import { CLOSED, decodeLeafMessage, encodeMessage, type HubMessage, type LeafRecord } from "./leaf-messages.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { MEMBER_VERSIONS } from "./member-tags.ts";
 import { EVENT_WORDS } from "./event-words.ts";
 import type { PoolListener, PoolOptions } from "./gossip-pool.ts";
 
-/** Dependencies of `AnchorPool`. */
-export interface AnchorPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers"> {
-  readonly anchor: Anchor;
+/** Dependencies of `HubPool`. */
+export interface HubPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers"> {
+  readonly hub: Hub;
   readonly blobs: Pick<Blobs, "read" | "write">;
   readonly log: Logger;
   readonly listener: Pick<PoolListener, "member" | "userEvent">;
@@ -47,7 +47,7 @@ const MESSAGE_CHARS_MAX = 65_536;
 
 interface Known {
   readonly view: MemberView;
-  readonly link: AnchorLink | null;
+  readonly link: HubLink | null;
   /** Epoch milliseconds: the reconnect deadline of a live member without a link, or the time it failed or left. */
   readonly atMs: number;
 }
@@ -57,9 +57,9 @@ interface Gone extends LeafRecord {
   readonly atMs: number;
 }
 
-/** The pool of an anchor. */
-export class AnchorPool implements LanPool {
-  readonly #options: AnchorPoolOptions;
+/** The pool of a hub. */
+export class HubPool implements LanPool {
+  readonly #options: HubPoolOptions;
   readonly #known = new Map<string, Known>();
   #self: MemberView;
   #timer: Timer | null = null;
@@ -69,10 +69,10 @@ export class AnchorPool implements LanPool {
   /** Whether the catalog's nodes have been added to `#known`. */
   #isFilled = false;
 
-  constructor(options: AnchorPoolOptions) {
+  constructor(options: HubPoolOptions) {
     this.#options = options;
     const { name, address, tags, versions } = options.gossip;
-    this.#self = { name, address, anchor: null, tags, versions, status: "alive", incarnation: 0 };
+    this.#self = { name, address, hub: null, tags, versions, status: "alive", incarnation: 0 };
   }
 
   readonly path: string = LAN_PATH;
@@ -88,11 +88,11 @@ export class AnchorPool implements LanPool {
   }
 
   async start(tags?: Tags): Promise<void> {
-    const { anchor, blobs, wall, listener } = this.#options;
+    const { hub, blobs, wall, listener } = this.#options;
     if (tags !== undefined) this.#self = { ...this.#self, tags };
     for (const { atMs, ...record } of readGone(await blobs.read(GONE_BLOB)))
       this.#known.set(record.name, { view: this.#view(record, "failed"), link: null, atMs });
-    for (const link of anchor.links()) {
+    for (const link of hub.links()) {
       // This leaf has not sent its hello yet.
       if (link.record === "") continue;
       const record = JSON.parse(link.record) as LeafRecord;
@@ -104,7 +104,7 @@ export class AnchorPool implements LanPool {
   }
 
   /** Handles a message from a leaf, or from an agent that is trying to join. */
-  message(link: AnchorLink, sent: string): void {
+  message(link: HubLink, sent: string): void {
     const message = sent.length > MESSAGE_CHARS_MAX ? null : decodeLeafMessage(sent);
     if (message === null) return refuse(link, "the message is malformed or from an incompatible version");
     if (message.type === "hello") return this.#hello(link, message);
@@ -128,7 +128,7 @@ export class AnchorPool implements LanPool {
   }
 
   /** Called when either side closes a leaf's socket. */
-  closed(link: AnchorLink): void {
+  closed(link: HubLink): void {
     const known = this.#linked(link);
     if (known === undefined) return;
     this.#known.set(known.view.name, { view: known.view, link: null, atMs: this.#options.wall() + GRACE_MS });
@@ -158,7 +158,7 @@ export class AnchorPool implements LanPool {
 
   loopDelay(): void {}
 
-  /** An anchor never leaves, since its leaves have no other server. It stops silently and restarts on demand. */
+  /** A hub never leaves, since its leaves have no other server. It stops silently and restarts on demand. */
   leave(): Promise<void> {
     return Promise.resolve();
   }
@@ -175,7 +175,7 @@ export class AnchorPool implements LanPool {
 
   // ---------------------------------------------------------------------------------------------------------- changes
 
-  #hello(link: AnchorLink, { name, tags, versions }: LeafRecord): void {
+  #hello(link: HubLink, { name, tags, versions }: LeafRecord): void {
     this.#fill();
     const record = JSON.stringify({ name, tags, versions });
     const fault = record.length > RECORD_CHARS_MAX ? "its tags are too long" : this.#fault(link, name, tags);
@@ -204,7 +204,7 @@ export class AnchorPool implements LanPool {
   }
 
   /** Returns the reason to refuse a leaf, or null to admit it. */
-  #fault(link: AnchorLink, name: string, tags: Tags): string | null {
+  #fault(link: HubLink, name: string, tags: Tags): string | null {
     const { datacenter } = this.#options;
     if (tags["dc"] !== datacenter) return `this is datacenter '${datacenter}', not '${tags["dc"] ?? ""}'`;
     if (hasOlderTags(tags)) return olderMessage(`Member '${name}'`);
@@ -222,7 +222,7 @@ export class AnchorPool implements LanPool {
     return null;
   }
 
-  #linked(link: AnchorLink): Known | undefined {
+  #linked(link: HubLink): Known | undefined {
     if (link.record === "") return undefined;
     const known = this.#known.get((JSON.parse(link.record) as LeafRecord).name);
     return known?.link?.id === link.id ? known : undefined;
@@ -261,14 +261,14 @@ export class AnchorPool implements LanPool {
     return null;
   }
 
-  #tell(event: MemberEventKind, member: MemberView, except: AnchorLink | null = null): void {
+  #tell(event: MemberEventKind, member: MemberView, except: HubLink | null = null): void {
     const { log, listener } = this.#options;
     log.info(`serf: ${EVENT_WORDS[event]}: ${member.name} ${member.tags["addr"] ?? ""}`);
     listener.member(event, member);
     this.#broadcast({ type: "member", event, member }, except);
   }
 
-  #broadcast(message: AnchorMessage, except: AnchorLink | null): void {
+  #broadcast(message: HubMessage, except: HubLink | null): void {
     const sent = encodeMessage(message);
     for (const { link } of this.#known.values()) if (link !== null && link.id !== except?.id) link.send(sent);
   }
@@ -330,7 +330,7 @@ export class AnchorPool implements LanPool {
   }
 
   #view({ name, tags, versions }: LeafRecord, status: "alive" | "failed"): MemberView {
-    return { name, address: "", anchor: this.#self.name, tags, versions, status, incarnation: 0 };
+    return { name, address: "", hub: this.#self.name, tags, versions, status, incarnation: 0 };
   }
 
   #saveFailed(): void {
@@ -346,9 +346,9 @@ export class AnchorPool implements LanPool {
 const readGone = (bytes: Uint8Array | null): readonly Gone[] =>
   bytes === null ? [] : (JSON.parse(text(bytes)) as readonly Gone[]);
 
-const say = (link: AnchorLink, message: AnchorMessage): void => link.send(encodeMessage(message));
+const say = (link: HubLink, message: HubMessage): void => link.send(encodeMessage(message));
 
-function refuse(link: AnchorLink, why: string): void {
+function refuse(link: HubLink, why: string): void {
   say(link, { type: "refused", why });
   link.close(CLOSED.refused, why);
 }
