@@ -131,9 +131,9 @@ export interface Platform {
   readonly host?: HostFacts;
   /** Profiles the process, in pprof's format. Absent if the runtime has no profiler. @throws OperationalError */
   profile?(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>>;
-  /** Opens a WebSocket with request headers, to attach a leaf to its hub. Absent if the runtime cannot. */
+  /** Opens a WebSocket with request headers, to attach a spoke to its hub. Absent if the runtime cannot. */
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
-  /** The WebSockets of leaves, which stay open while this agent sleeps. Absent if the agent uses gossip. */
+  /** The WebSockets of spokes, which stay open while this agent sleeps. Absent if the agent uses gossip. */
   readonly hub?: Hub;
   /** The names of the platform's own secrets that could be guessed. Absent if it has none. */
   readonly weakSecrets?: readonly string[];
@@ -413,7 +413,7 @@ export interface Hub {
   /** Returns the open links. */
   links(): readonly HubLink[];
 }
-/** The WebSocket of one leaf. */
+/** The WebSocket of one spoke. */
 export interface HubLink {
   /** Unique, and stable for the lifetime of the WebSocket. */
   readonly id: string;

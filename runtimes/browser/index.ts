@@ -1,5 +1,5 @@
-// `proconsul/browser`: a client agent in a page, worker or service worker. It joins a datacenter as a leaf, so it makes
-// calls but receives none. It serves the whole API locally and stores its ID, services and checks in IndexedDB.
+// `proconsul/browser`: a client agent in a page, worker or service worker. It joins a datacenter as a spoke, so it
+// makes calls but receives none. It serves the whole API locally and stores its ID, services and checks in IndexedDB.
 import { poolConstructors as pools } from "../../src/agent/pool/pool-constructors.ts";
 import { buildConfig } from "../../src/config/agent-config.ts";
 import { features } from "../../src/features/all.ts";

@@ -1,4 +1,4 @@
-// The platform of an agent in a page, worker or service worker. The agent is a leaf: it makes calls but receives none.
+// The platform of an agent in a page, worker or service worker. The agent is a spoke: it makes calls but receives none.
 import { atLeast, formatText } from "../../src/agent/telemetry/logger.ts";
 import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";

@@ -26,7 +26,7 @@ export interface ObjectPlatformOptions {
   storage: ObjectStorage;
   /** The Worker's objects, by datacenter name. */
   objects: ObjectNamespace;
-  /** The sockets of leaves. */
+  /** The sockets of spokes. */
   hub: Hub;
   /** This datacenter's checkers; null without a CHECKER binding. */
   checkers: Pick<ObjectCheckersOptions, "objects" | "datacenter" | "regions"> | null;

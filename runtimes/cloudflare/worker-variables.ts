@@ -41,7 +41,7 @@ export interface Environment extends Bindings {
   readonly PROCONSUL_BACKUP_KEY?: string;
   /** The secret that grants full access. With ACLs on, it is a management token. */
   readonly PROCONSUL_TOKEN?: string;
-  /** With ACLs on, admits leaves and other datacenters. It is not an ACL token. */
+  /** With ACLs on, admits spokes and other datacenters. It is not an ACL token. */
   readonly PROCONSUL_GATEWAY_TOKEN?: string;
   /** Joins the datacenter to the machines that have invited it. */
   readonly PROCONSUL_INVITATION?: string;

@@ -97,7 +97,7 @@ export class LinkReport {
         ? []
         : [{ id: tags.id, address: tags.address, name: member.name }];
     });
-    const workers = (lan.leaf?.servers ?? []).map((peer) => ({ ...peer, name: peer.address }));
+    const workers = (lan.spoke?.servers ?? []).map((peer) => ({ ...peer, name: peer.address }));
     const witnesses = (role.server?.group.servers ?? []).filter(({ witness }) => witness === true);
     const remote = (role.wan?.others() ?? []).flatMap(({ name: datacenter, servers }) =>
       servers.map(({ peer, name }) => ({ ...peer, name, datacenter })),

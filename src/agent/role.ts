@@ -23,7 +23,7 @@ export interface Role extends Part {
   loadTags(): Promise<Tags | undefined>;
   /** Runs once the LAN pool has started. */
   open(): Promise<void>;
-  /** Runs after `handOver` if the agent leaves, before the pools are told. */
+  /** Runs after `handOver` if the agent spokes, before the pools are told. */
   leave?(): Promise<void>;
   /** Runs last, once the pools and the local services have stopped. */
   close?(): void;

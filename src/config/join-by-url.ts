@@ -5,7 +5,9 @@ import type { AgentConfig } from "./config-types.ts";
 import { originFault, originOf } from "./remote-datacenters.ts";
 
 const SCHEME = /^https?:/i;
-/** Full syncs are rare, because only the leaf itself changes its catalog entries and each sync wakes the datacenter. */
+/**
+ * Full syncs are rare, because only the spoke itself changes its catalog entries and each sync wakes the datacenter.
+ */
 const ANTI_ENTROPY_MS = 900_000;
 
 /** Returns the hub in `retry_join` as `https://host[:port]`, or "" if the list has no URL. */

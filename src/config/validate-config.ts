@@ -104,7 +104,7 @@ function identity(config: AgentConfig, reader: SettingReader, warnings: string[]
 
 function ports({ ports: each, settings, server }: AgentConfig, errors: string[]): void {
   if (each.server <= 0) errors.push("server-port must be greater than zero");
-  // A client agent without this port is a leaf: it makes only outbound calls.
+  // A client agent without this port is a spoke: it makes only outbound calls.
   if (each.serfLan <= 0 && (server || each.serfLan !== -1))
     errors.push("serf-lan-port must be greater than zero (a client may use -1 to accept no incoming calls)");
   const ranges = [

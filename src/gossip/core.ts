@@ -6,7 +6,7 @@ import { Awareness } from "./local-health.ts";
 import { CoordinateClient } from "./coordinate.ts";
 import { EventBuffer } from "./event-buffer.ts";
 import { LamportClock } from "./lamport.ts";
-import { isLeaf, type Member, MemberTable, viewOf } from "./member-table.ts";
+import { isSpoke, type Member, MemberTable, viewOf } from "./member-table.ts";
 import { ProbeRing } from "./probe-ring.ts";
 import { retransmitLimit, suspicionTimeoutMs } from "./scaling.ts";
 import type {
@@ -42,9 +42,9 @@ export type Purpose =
   | { type: "reconnect"; address: string }
   /** Tells the claimant of a failed member's name of the death. The reply carries its refutation. */
   | { type: "claimant" }
-  /** A leaf's call to its hub. */
+  /** A spoke's call to its hub. */
   | { type: "hub"; uplink: Uplink }
-  /** A leaf's first call to a candidate hub. */
+  /** A spoke's first call to a candidate hub. */
   | { type: "change-hub"; uplink: Uplink; member: Member }
   /** Checks whether a rival for this member's name is alive. */
   | { type: "verify"; conflict: Conflict }
@@ -77,7 +77,7 @@ export class GossipCore {
   /** The time of the current step. Never decreases. */
   now: number = -Infinity;
   isStarted = false;
-  /** Set while a reply is processed, so that a leaf does not echo updates back to its hub. */
+  /** Set while a reply is processed, so that a spoke does not echo updates back to its hub. */
   isHearing = false;
   /** Collects the updates to broadcast while a large pool's state is merged. Otherwise null. */
   merged: Update[] | null = null;
@@ -93,7 +93,7 @@ export class GossipCore {
   readonly recentIntents: Map<string, Intent> = new Map<string, Intent>();
   /** Set once `leave` is requested. */
   leaving: Leaving | null = null;
-  /** Set if and only if this member is a leaf. */
+  /** Set if and only if this member is a spoke. */
   readonly uplink: Uplink | null;
   /** The unresolved conflict over this member's name, if any. */
   conflict: Conflict | null = null;
@@ -109,7 +109,7 @@ export class GossipCore {
   gossipAtMs: number = Infinity;
   pushPullAtMs: number = Infinity;
   suspicionAtMs: number = Infinity;
-  leafCheckAtMs: number = Infinity;
+  spokeCheckAtMs: number = Infinity;
   reapAtMs: number = Infinity;
   reconnectAtMs: number = Infinity;
   /** When the last stall of this process was noticed. */
@@ -140,7 +140,7 @@ export class GossipCore {
     this.random = new Random(options.seed);
     const record: MemberRecord = { name, address, hub: null, tags, versions };
     this.self = this.table.add(record, -Infinity);
-    this.uplink = isLeaf(record) ? { hub: null, atMs: Infinity, received: 0, failures: 0, isCalling: false } : null;
+    this.uplink = isSpoke(record) ? { hub: null, atMs: Infinity, received: 0, failures: 0, isCalling: false } : null;
     const { mergeRules, allowedNetworks } = options;
     this.admission = { versions, mergeRules, allowedNetworks, table: this.table, self: this.self };
     this.ring = new ProbeRing(this.table, this.random, this.self);
@@ -150,7 +150,7 @@ export class GossipCore {
     this.events = new EventBuffer(limits.eventBuffer);
   }
 
-  /** How many acknowledgements an update needs. A leaf needs only one, since its hub spreads the update. */
+  /** How many acknowledgements an update needs. A spoke needs only one, since its hub spreads the update. */
   get retransmitLimit(): number {
     return this.uplink === null ? retransmitLimit(this.timings.retransmitMult, this.table.reachable) : 1;
   }

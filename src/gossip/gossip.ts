@@ -4,7 +4,7 @@
 import { assert } from "../util/assert.ts";
 import type { Veto } from "./admission.ts";
 import { isAllowedAddress } from "./admission.ts";
-import { heardLeaf, onHubAnswer, onHubMissed, onHubTimeout, onLeafTimeout, setHub } from "./hub-and-spoke.ts";
+import { heardSpoke, onHubAnswer, onHubMissed, onHubTimeout, onSpokeTimeout, setHub } from "./hub-and-spoke.ts";
 import { onVerified, onVote } from "./name-conflict.ts";
 import type { Call } from "./core.ts";
 import { GossipCore } from "./core.ts";
@@ -108,7 +108,7 @@ export class Gossip {
       case "loop-delay":
         return noteStall(core, input.ms);
       case "heard":
-        return heardLeaf(core, input.name);
+        return heardSpoke(core, input.name);
     }
   }
 
@@ -150,7 +150,7 @@ export class Gossip {
     if (core.leaving?.phase === "left") return;
     if (core.probe !== null) onProbeDeadline(core, core.probe);
     if (core.now >= core.suspicionAtMs) onSuspicionTimeout(core);
-    if (core.now >= core.leafCheckAtMs) onLeafTimeout(core);
+    if (core.now >= core.spokeCheckAtMs) onSpokeTimeout(core);
     if (core.uplink !== null) {
       if (core.now >= core.uplink.atMs) onHubTimeout(core, core.uplink);
     } else {
@@ -173,7 +173,7 @@ export class Gossip {
     if (!isRequest(message, limits)) return this.#refuse(id, "malformed", "malformed request");
     if (core.leaving?.phase === "left")
       return core.respond(id, { type: "refused", reason: "left", text: `'${core.name}' has left` });
-    heardLeaf(core, message.from);
+    heardSpoke(core, message.from);
     switch (message.type) {
       case "ping":
         if (message.target !== core.name) {
@@ -369,7 +369,13 @@ export class Gossip {
   #nextMs(): number {
     const core = this.#core;
     if (!core.isStarted || core.leaving?.phase === "left") return Infinity;
-    const slow = Math.min(core.suspicionAtMs, core.leafCheckAtMs, core.pushPullAtMs, core.reapAtMs, core.reconnectAtMs);
+    const slow = Math.min(
+      core.suspicionAtMs,
+      core.spokeCheckAtMs,
+      core.pushPullAtMs,
+      core.reapAtMs,
+      core.reconnectAtMs,
+    );
     const leave = core.leaving?.deadlineMs ?? Infinity;
     if (core.uplink !== null) return Math.min(slow, leave, core.uplink.atMs);
     const probe = core.probe === null ? Infinity : Math.min(core.probe.helpAtMs, core.probe.deadlineMs);

@@ -1,46 +1,46 @@
-// Leaves are members that cannot be called. A leaf calls its hub every probe interval and gets all updates in the
-// replies. Other members do not probe a leaf, so the hub reports a leaf that goes silent. If the hub fails, the
-// leaf becomes suspect and must find a new hub before the suspicion expires.
+// Spokes are members that cannot be called. A spoke calls its hub every probe interval and gets all updates in the
+// replies. Other members do not probe a spoke, so the hub reports a spoke that goes silent. If the hub fails, the
+// spoke becomes suspect and must find a new hub before the suspicion expires.
 import type { GossipCore } from "./core.ts";
-import { isLeaf, type Member } from "./member-table.ts";
+import { isSpoke, type Member } from "./member-table.ts";
 import { changeSelf, onSuspect } from "./membership.ts";
 import { LAN_TIMINGS } from "./options.ts";
 import { startPushPull } from "./push-pull.ts";
 import { takeUpdates } from "./spreading.ts";
 import type { Uplink } from "./pending-exchanges.ts";
 
-/** A leaf becomes suspect after this many silent intervals. */
+/** A spoke becomes suspect after this many silent intervals. */
 const SILENT_INTERVALS = 3;
-/** A leaf calls at least this often. A hub never expects more frequent calls, whatever its own probe interval. */
-const LEAF_INTERVAL_MS = LAN_TIMINGS.probeIntervalMs;
-/** A leaf seeks a new hub after this many consecutive failed calls. */
+/** A spoke calls at least this often. A hub never expects more frequent calls, whatever its own probe interval. */
+const SPOKE_INTERVAL_MS = LAN_TIMINGS.probeIntervalMs;
+/** A spoke seeks a new hub after this many consecutive failed calls. */
 const FAILURES_MAX = 2;
 
 // -------------------------------------------------------------------------------------------------------- the hub
 
-/** Records contact with one of this member's leaves. */
-export function heardLeaf(core: GossipCore, name: string): void {
+/** Records contact with one of this member's spokes. */
+export function heardSpoke(core: GossipCore, name: string): void {
   const outbox = core.table.get(name)?.outbox ?? null;
   if (outbox !== null) outbox.heardMs = core.now;
 }
 
-/** Suspects leaves that have gone silent. */
-export function onLeafTimeout(core: GossipCore): void {
+/** Suspects spokes that have gone silent. */
+export function onSpokeTimeout(core: GossipCore): void {
   const { probeIntervalMs } = core.timings;
-  core.leafCheckAtMs = Infinity;
-  const silentMs = core.awareness.scaleMs(SILENT_INTERVALS * Math.max(probeIntervalMs, LEAF_INTERVAL_MS));
-  for (const { outbox, state, record, incarnation } of core.table.leaves) {
+  core.spokeCheckAtMs = Infinity;
+  const silentMs = core.awareness.scaleMs(SILENT_INTERVALS * Math.max(probeIntervalMs, SPOKE_INTERVAL_MS));
+  for (const { outbox, state, record, incarnation } of core.table.spokes) {
     if (outbox === null) continue;
-    core.leafCheckAtMs = core.now + probeIntervalMs;
+    core.spokeCheckAtMs = core.now + probeIntervalMs;
     if (state === "alive" && core.now - outbox.heardMs > silentMs) {
       onSuspect(core, { type: "suspect", name: record.name, incarnation, from: core.name });
     }
   }
 }
 
-// ---------------------------------------------------------------------------------------------------------- the leaf
+// ---------------------------------------------------------------------------------------------------------- the spoke
 
-/** Makes the named member this leaf's hub and announces the change. */
+/** Makes the named member this spoke's hub and announces the change. */
 export function setHub(core: GossipCore, uplink: Uplink, name: string): void {
   uplink.hub = name;
   uplink.received = 0;
@@ -49,9 +49,9 @@ export function setHub(core: GossipCore, uplink: Uplink, name: string): void {
   if (core.self.record.hub !== name && core.leaving === null) changeSelf(core, { hub: name });
 }
 
-/** Calls the hub when the leaf's timer fires. */
+/** Calls the hub when the spoke's timer fires. */
 export function onHubTimeout(core: GossipCore, uplink: Uplink): void {
-  const intervalMs = Math.min(core.timings.probeIntervalMs, LEAF_INTERVAL_MS);
+  const intervalMs = Math.min(core.timings.probeIntervalMs, SPOKE_INTERVAL_MS);
   uplink.atMs = core.now + intervalMs;
   if (uplink.isCalling || uplink.hub === null) return;
   const hub = core.table.get(uplink.hub);
@@ -83,7 +83,7 @@ function seekHub(core: GossipCore, uplink: Uplink): void {
   const fits = (member: Member): boolean =>
     member.state !== "left" &&
     member !== core.self &&
-    !isLeaf(member.record) &&
+    !isSpoke(member.record) &&
     (hubTag === null || member.record.tags[hubTag.tag] === hubTag.value);
   const isOther = ({ state, record }: Member): boolean => state === "alive" && record.name !== uplink.hub;
   const [other] = core.table.pick(1, core.random, (member) => isOther(member) && fits(member));
@@ -93,7 +93,7 @@ function seekHub(core: GossipCore, uplink: Uplink): void {
   startPushPull(core, member.record.address, false, { type: "change-hub", uplink, member });
 }
 
-/** Suspects a candidate that did not reply. Leaves do not probe, so this is how they learn that no hub is left. */
+/** Suspects a candidate that did not reply. Spokes do not probe, so this is how they learn that no hub is left. */
 export function onHubMissed(core: GossipCore, uplink: Uplink, { record, incarnation }: Member): void {
   uplink.isCalling = false;
   onSuspect(core, { type: "suspect", name: record.name, incarnation, from: core.name });

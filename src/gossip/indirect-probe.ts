@@ -1,7 +1,7 @@
 // Probes on behalf of other members (SWIM §3.1: ping-req). Only known members are probed, at their locally known
 // address, so a caller cannot make this member contact an arbitrary address.
 import type { GossipCore } from "./core.ts";
-import { isLeaf, isReachable, type Member } from "./member-table.ts";
+import { isSpoke, isReachable, type Member } from "./member-table.ts";
 import { answerUpdates, takeUpdates } from "./spreading.ts";
 import type { GossipAnswer, IndirectPing } from "./types.ts";
 
@@ -14,7 +14,7 @@ export function onIndirectPing(core: GossipCore, request: number, { from, target
   const answer = (type: "ack" | "nack"): void => answerRelay(core, request, from, type);
   if (target === core.name) return answer("ack");
   const member = core.table.get(target);
-  if (member === undefined || !isReachable(member) || isLeaf(member.record)) return answer("nack");
+  if (member === undefined || !isReachable(member) || isSpoke(member.record)) return answer("nack");
   if (isTooFar(core, member, timeoutMs)) return answer("nack");
   if (core.relays >= core.options.limits.relays) {
     core.drop("overload");

@@ -1,6 +1,6 @@
 // The local table of pool members, indexed by name and listed for random selection.
 import type { Random } from "../util/random.ts";
-import type { Outbox } from "./leaf-outbox.ts";
+import type { Outbox } from "./spoke-outbox.ts";
 import type { Suspicion } from "./suspicion.ts";
 import type { Coordinate, MemberRecord, MemberState, MemberStatus, MemberView } from "./types.ts";
 
@@ -23,7 +23,7 @@ export interface Member {
   prune: boolean;
   /** Its coordinate as of its last probe reply. */
   coordinate: Coordinate | null;
-  /** Pending updates, if it is a leaf of this hub. Otherwise null. */
+  /** Pending updates, if it is a spoke of this hub. Otherwise null. */
   outbox: Outbox | null;
   /** When a conflict over its name was last reported, if ever. */
   conflictMs: number | null;
@@ -44,7 +44,7 @@ export function isReachable(member: Member): boolean {
 }
 
 /** True if the member has no address and cannot be called. */
-export function isLeaf(record: MemberRecord): boolean {
+export function isSpoke(record: MemberRecord): boolean {
   return record.address === "";
 }
 
@@ -73,7 +73,7 @@ export class MemberTable {
   /** Members by tag name and value. A tag is indexed on its first lookup. A unique value needs no set. */
   readonly #byTag = new Map<string, Map<string, Member | Set<Member>>>();
   readonly #suspects = new Set<Member>();
-  readonly #leaves = new Set<Member>();
+  readonly #spokes = new Set<Member>();
   /** Null after a change, until it is needed. */
   #gone: readonly Member[] | null = null;
   /** The members by name, followed by those added since the last sort. Null until it is needed. */
@@ -101,8 +101,8 @@ export class MemberTable {
   }
 
   /** The members without an address, in any state. */
-  get leaves(): ReadonlySet<Member> {
-    return this.#leaves;
+  get spokes(): ReadonlySet<Member> {
+    return this.#spokes;
   }
 
   /** The members that are dead or have left. Later changes do not affect the list. */
@@ -173,8 +173,8 @@ export class MemberTable {
   }
 
   #index(member: Member, isIn: boolean): void {
-    if (isLeaf(member.record) && isIn) this.#leaves.add(member);
-    else if (isLeaf(member.record)) this.#leaves.delete(member);
+    if (isSpoke(member.record) && isIn) this.#spokes.add(member);
+    else if (isSpoke(member.record)) this.#spokes.delete(member);
     for (const [tag, byValue] of this.#byTag) {
       const value = member.record.tags[tag] ?? "";
       const found = byValue.get(value);

@@ -6,13 +6,13 @@ import type { GossipCore } from "./core.ts";
 import { incarnationAfter, isBefore } from "./incarnation.ts";
 import { recallIntent } from "./recent-intents.ts";
 import type { Member } from "./member-table.ts";
-import { isLeaf, isReachable } from "./member-table.ts";
-import { Outbox } from "./leaf-outbox.ts";
+import { isSpoke, isReachable } from "./member-table.ts";
+import { Outbox } from "./spoke-outbox.ts";
 import { broadcast, broadcastArrival, tell } from "./spreading.ts";
 import { Suspicion } from "./suspicion.ts";
 import type { Alive, Dead, MemberRecord, Suspect, Tags, Versions } from "./types.ts";
 
-/** Maximum pending updates per leaf. */
+/** Maximum pending updates per spoke. */
 const OUTBOX_DEPTH = 1024;
 /** A few contradictions are normal: after a partition, the pool may hold several states from a previous run. */
 const CONTRADICTIONS_MAX = 4;
@@ -37,8 +37,8 @@ export function sameRecord(a: MemberRecord, b: MemberRecord): boolean {
 /** Broadcasts this member's current record. */
 function announce(core: GossipCore): void {
   const { record, incarnation } = core.self;
-  // A leaf without a hub cannot send, and its record would be invalid.
-  if (isLeaf(record) && record.hub === null) return;
+  // A spoke without a hub cannot send, and its record would be invalid.
+  if (isSpoke(record) && record.hub === null) return;
   broadcast(core, { type: "alive", incarnation, member: record });
 }
 
@@ -76,7 +76,7 @@ export function onAlive(core: GossipCore, update: Alive): void {
     if (veto !== null) return core.drop(veto.reason);
   }
   if (known !== undefined && isMoved && !isNameFree(core, known, record)) {
-    if (isSameMember(core, known.record, record) && !isLeaf(record)) known.claimedAt = record.address;
+    if (isSameMember(core, known.record, record) && !isSpoke(record)) known.claimedAt = record.address;
     core.drop("conflict");
     return reportConflict(core, known, record.address);
   }
@@ -111,7 +111,7 @@ function isSameMember({ options: { identityTag } }: GossipCore, a: MemberRecord,
  * of a member has its identity too, so nothing displaces one that runs.
  */
 function isNameFree(core: GossipCore, member: Member, claim: MemberRecord): boolean {
-  // A leaf does not probe, so it trusts its hub's view.
+  // A spoke does not probe, so it trusts its hub's view.
   if (core.uplink !== null) return true;
   if (isReachable(member)) return false;
   if (isSameMember(core, member.record, claim)) return true;
@@ -128,25 +128,25 @@ function onOwnAlive(core: GossipCore, { incarnation, member: record }: Alive): v
   if (incarnation === self.incarnation && sameRecord(record, self.record)) return core.drop("stale");
   // The update is from a previous run of this member, whose incarnation was at least as high as the current one.
   refute(core, incarnation);
-  // Updates from a previous run eventually stop. But two leaves with the same name would refute each other forever, and
+  // Updates from a previous run eventually stop. But two spokes with the same name would refute each other forever, and
   // neither has an address to verify. So both count contradictions. The newcomer reaches the limit first and gives up.
   core.contradictions += 1;
-  if (isLeaf(self.record) && core.contradictions === CONTRADICTIONS_MAX) core.emit({ type: "name-lost", address: "" });
+  if (isSpoke(self.record) && core.contradictions === CONTRADICTIONS_MAX) core.emit({ type: "name-lost", address: "" });
 }
 
-/** Gives this member's leaves an outbox, and suspects a leaf whose hub is gone. */
+/** Gives this member's spokes an outbox, and suspects a spoke whose hub is gone. */
 function settleHub(core: GossipCore, member: Member): void {
   const { hub } = member.record;
   if (hub !== core.name) {
     member.outbox = null;
     if (hub === null) return;
     const holder = core.table.get(hub);
-    if (holder !== undefined && !isReachable(holder)) suspectLeaf(core, member);
+    if (holder !== undefined && !isReachable(holder)) suspectSpoke(core, member);
     return;
   }
   member.outbox ??= new Outbox(OUTBOX_DEPTH);
   member.outbox.heardMs = core.now;
-  if (core.leafCheckAtMs === Infinity) core.leafCheckAtMs = core.now + core.timings.probeIntervalMs;
+  if (core.spokeCheckAtMs === Infinity) core.spokeCheckAtMs = core.now + core.timings.probeIntervalMs;
 }
 
 /**
@@ -181,15 +181,15 @@ export function onSuspect(core: GossipCore, update: Suspect): void {
   member.incarnation = incarnation;
   broadcast(core, update);
   const { suspicionMult, suspicionMaxTimeoutMult } = core.timings;
-  // Expect no confirmations if none are possible: in a small pool, or for a leaf, which only its hub monitors.
+  // Expect no confirmations if none are possible: in a small pool, or for a spoke, which only its hub monitors.
   const wanted = suspicionMult - 2;
-  const canConfirm = core.table.reachable - 2 >= wanted && !isLeaf(member.record);
+  const canConfirm = core.table.reachable - 2 >= wanted && !isSpoke(member.record);
   startSuspicion(core, member, from, canConfirm ? wanted : 0, suspicionMaxTimeoutMult);
 }
 
-/** Suspects a leaf whose hub is gone. Every member does this locally, so it is not broadcast. */
-function suspectLeaf(core: GossipCore, leaf: Member): void {
-  if (leaf.state === "alive") startSuspicion(core, leaf, core.name, 0, 1);
+/** Suspects a spoke whose hub is gone. Every member does this locally, so it is not broadcast. */
+function suspectSpoke(core: GossipCore, spoke: Member): void {
+  if (spoke.state === "alive") startSuspicion(core, spoke, core.name, 0, 1);
 }
 
 function startSuspicion(core: GossipCore, member: Member, from: string, wanted: number, maxMult: number): void {
@@ -238,7 +238,7 @@ export function onDeadRumour(core: GossipCore, update: Dead): void {
 /** True if the update would fail a member that has not been suspect here for long, and that can be called. */
 function isSurprise(core: GossipCore, member: Member, { name, incarnation, from }: Dead): boolean {
   if (member === core.self || !isReachable(member) || isBefore(incarnation, member.incarnation)) return false;
-  if (from === name || member.leaving || isLeaf(member.record) || core.uplink !== null) return false;
+  if (from === name || member.leaving || isSpoke(member.record) || core.uplink !== null) return false;
   const { suspicion } = member;
   return suspicion === null || suspicion.isChecked || suspicion.ageMs(core.now) < core.suspicionMinMs / 2;
 }
@@ -263,7 +263,7 @@ export function onDead(core: GossipCore, update: Dead): void {
   broadcast(core, update);
   core.emitMember(left ? "leave" : "failed", member);
   if (wasReachable) {
-    for (const leaf of core.table.leaves) if (leaf.record.hub === name) suspectLeaf(core, leaf);
+    for (const spoke of core.table.spokes) if (spoke.record.hub === name) suspectSpoke(core, spoke);
   }
   if (left && member.prune) forget(core, member);
   if (!left) callClaimant(core, member, update);

@@ -3,7 +3,7 @@
 // loser must stop.
 import type { GossipCore } from "./core.ts";
 import { incarnationAfter } from "./incarnation.ts";
-import { isLeaf, isReachable, type Member } from "./member-table.ts";
+import { isSpoke, isReachable, type Member } from "./member-table.ts";
 import { broadcast } from "./spreading.ts";
 import type { GossipAnswer } from "./types.ts";
 import type { Conflict } from "./pending-exchanges.ts";
@@ -35,7 +35,7 @@ export function onVerified(core: GossipCore, conflict: Conflict, answer: GossipA
   const voters = core.table.pick(
     VOTERS_MAX,
     core.random,
-    (member) => member !== core.self && isReachable(member) && !isLeaf(member.record),
+    (member) => member !== core.self && isReachable(member) && !isSpoke(member.record),
   );
   conflict.open = voters.length;
   const message = { type: "who-holds", from: core.name, name: core.name } as const;

@@ -3,7 +3,7 @@ import type { Member } from "./member-table.ts";
 import type { JoinFailure } from "./types.ts";
 import type { QueuedUpdate } from "./update-queue.ts";
 
-/** The state of a leaf's link to its hub. */
+/** The state of a spoke's link to its hub. */
 export interface Uplink {
   /** The hub's name, or null if there is none yet. */
   hub: string | null;

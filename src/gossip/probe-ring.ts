@@ -3,7 +3,7 @@
 import type { Random } from "../util/random.ts";
 import { shuffled } from "../util/shuffle.ts";
 import type { Member, MemberTable } from "./member-table.ts";
-import { isLeaf, isReachable } from "./member-table.ts";
+import { isSpoke, isReachable } from "./member-table.ts";
 
 /** The members to probe in the current round. */
 export class ProbeRing {
@@ -45,6 +45,6 @@ export class ProbeRing {
   }
 
   #isProbed(member: Member): boolean {
-    return member !== this.#self && isReachable(member) && !isLeaf(member.record);
+    return member !== this.#self && isReachable(member) && !isSpoke(member.record);
   }
 }

@@ -2,7 +2,7 @@
 // then through helpers. The result also measures local health, since a working helper sends at least a nack.
 import type { GossipCore } from "./core.ts";
 import { isTooFar } from "./indirect-probe.ts";
-import { isLeaf } from "./member-table.ts";
+import { isSpoke } from "./member-table.ts";
 import { onSuspect } from "./membership.ts";
 import { takeUpdates } from "./spreading.ts";
 import type { FailureReason, GossipAnswer } from "./types.ts";
@@ -46,7 +46,7 @@ function askHelpers(core: GossipCore, probe: Probe): void {
   const helpers = core.table.pick(
     core.timings.indirectChecks,
     core.random,
-    (member) => member.state === "alive" && member !== core.self && member !== probe.member && !isLeaf(member.record),
+    (member) => member.state === "alive" && member !== core.self && member !== probe.member && !isSpoke(member.record),
   );
   const leftMs = Math.max(1, probe.deadlineMs - core.now);
   const asked = helpers.filter((helper) => !isTooFar(core, helper, leftMs));

@@ -5,7 +5,7 @@ import type { Veto } from "./admission.ts";
 import type { GossipCore, Purpose } from "./core.ts";
 import { digestOf, partsOf, rowOf, stateWith, withoutKnown } from "./digest.ts";
 import { onJoinIntent, onLeaveIntent } from "./join-leave-intents.ts";
-import { isLeaf, type Member } from "./member-table.ts";
+import { isSpoke, type Member } from "./member-table.ts";
 import { onAlive, onDead, onSuspect, sameRecord } from "./membership.ts";
 import { LARGE_POOL, pushPullScale } from "./scaling.ts";
 import { broadcastMerged } from "./spreading.ts";
@@ -14,7 +14,7 @@ import { onUserEvent } from "./user-events.ts";
 
 /** The full local state. */
 function poolState(core: GossipCore): PoolState {
-  // A leaf that has no hub yet has no valid record.
+  // A spoke that has no hub yet has no valid record.
   const members = core.table.all.filter(({ record }) => record.address !== "" || record.hub !== null);
   return stateWith(core, members.map(rowOf), core.events.recent);
 }
@@ -30,7 +30,7 @@ export function exchangeAll(core: GossipCore, address: string): void {
   startPushPull(core, address, false, { type: "push-pull", address, join: null });
 }
 
-/** Starts the periodic exchange with a random alive member. A leaf always uses its hub. */
+/** Starts the periodic exchange with a random alive member. A spoke always uses its hub. */
 export function onPushPullTimeout(core: GossipCore): void {
   const intervalMs = pushPullScale(core.timings.pushPullIntervalMs, core.table.reachable);
   core.catchUpMs = 2 * core.catchUpMs < intervalMs ? 2 * core.catchUpMs : Infinity;
@@ -40,7 +40,7 @@ export function onPushPullTimeout(core: GossipCore): void {
     1,
     core.random,
     ({ state, record }) =>
-      state === "alive" && record.name !== core.name && !isLeaf(record) && (hub === null || record.name === hub),
+      state === "alive" && record.name !== core.name && !isSpoke(record) && (hub === null || record.name === hub),
   );
   if (member === undefined) return;
   if (core.table.size > LARGE_POOL) startDigest(core, member);

@@ -3,7 +3,7 @@
 import { durationMs } from "../util/duration.ts";
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
-import { isLeaf } from "./member-table.ts";
+import { isSpoke } from "./member-table.ts";
 import { forget } from "./membership.ts";
 import { exchangeAll } from "./push-pull.ts";
 import { expireIntents } from "./recent-intents.ts";
@@ -34,9 +34,9 @@ function keptMs(core: GossipCore, member: Member): number {
 /** Tries to reconnect to one failed member. Live members share this work, so each tries less often in a large pool. */
 export function onReconnectTimeout(core: GossipCore): void {
   core.reconnectAtMs = core.now + core.timings.reconnectIntervalMs;
-  // Leaves do not reconnect to failed members.
+  // Spokes do not reconnect to failed members.
   if (core.uplink !== null) return;
-  const failed = core.table.gone.filter((member) => member.state === "dead" && !isLeaf(member.record));
+  const failed = core.table.gone.filter((member) => member.state === "dead" && !isSpoke(member.record));
   if (failed.length === 0) return;
   if (core.random.below(core.table.reachable) >= failed.length) return;
   const { name, address } = (failed[core.random.below(failed.length)] as Member).record;

@@ -3,13 +3,13 @@
 // refute immediately.
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
-import { isLeaf, isReachable } from "./member-table.ts";
+import { isSpoke, isReachable } from "./member-table.ts";
 import { LARGE_POOL } from "./scaling.ts";
 import type { Update } from "./types.ts";
 import { type QueuedUpdate, unsent } from "./update-queue.ts";
 
-/** Replies are a leaf's only source of updates, so they get this multiple of the piggyback budget. */
-const LEAF_BUDGETS = 8;
+/** Replies are a spoke's only source of updates, so they get this multiple of the piggyback budget. */
+const SPOKE_BUDGETS = 8;
 /** A queue of this length takes seconds to drain. In a large pool, arrivals are not added to it. */
 const BACKLOG = 128;
 /** A merge that brings more news than this is not rebroadcast in a large pool. */
@@ -25,7 +25,7 @@ export function broadcast(core: GossipCore, update: Update): QueuedUpdate | null
     return null;
   }
   const item = core.queue.put(update);
-  tellLeaves(core, item);
+  tellSpokes(core, item);
   if (core.uplink !== null) {
     core.uplink.atMs = Math.min(core.uplink.atMs, core.now + core.timings.gossipIntervalMs);
   } else if (core.gossipAtMs === Infinity) {
@@ -52,16 +52,16 @@ export function broadcastMerged(core: GossipCore, updates: readonly Update[]): v
 /** Keeps an update out of the queue, and brings the next push-pull forward instead. */
 function leaveToPushPull(core: GossipCore, update: Update): void {
   core.queue.supersede(update);
-  if (core.leafCheckAtMs < Infinity) tellLeaves(core, unsent(update));
+  if (core.spokeCheckAtMs < Infinity) tellSpokes(core, unsent(update));
   const firstMs = CATCH_UP_SHARE * core.timings.pushPullIntervalMs;
   if (core.catchUpMs === firstMs) return;
   core.catchUpMs = firstMs;
   core.pushPullAtMs = Math.min(core.pushPullAtMs, core.now + firstMs * (0.5 + core.random.float()));
 }
 
-function tellLeaves(core: GossipCore, item: QueuedUpdate): void {
-  // This timer runs only while this member has leaves.
-  if (core.leafCheckAtMs < Infinity) for (const leaf of core.table.leaves) leaf.outbox?.put(item);
+function tellSpokes(core: GossipCore, item: QueuedUpdate): void {
+  // This timer runs only while this member has spokes.
+  if (core.spokeCheckAtMs < Infinity) for (const spoke of core.table.spokes) spoke.outbox?.put(item);
 }
 
 function subjectOf(update: Update): string {
@@ -96,13 +96,13 @@ export function takeUpdates(
   return { updates: withWarning(warningFor(core, member), items), items };
 }
 
-/** Selects updates for a reply to the named member. `received` comes from a leaf's request. */
+/** Selects updates for a reply to the named member. `received` comes from a spoke's request. */
 export function answerUpdates(core: GossipCore, name: string, received = 0): { updates: Update[]; sequence: number } {
   const { piggybackBytes } = core.options.limits;
   const member = core.table.get(name);
   const warning = warningFor(core, member);
   if (member !== undefined && member.outbox !== null) {
-    const { updates, sequence } = member.outbox.take(received, LEAF_BUDGETS * piggybackBytes);
+    const { updates, sequence } = member.outbox.take(received, SPOKE_BUDGETS * piggybackBytes);
     return { updates: warning === null ? updates : [warning, ...updates], sequence };
   }
   return { updates: withWarning(warning, core.queue.peek(piggybackBytes, core.retransmitLimit)), sequence: 0 };
@@ -118,7 +118,7 @@ export function onGossipTimeout(core: GossipCore): void {
   const members = core.table.pick(
     gossipNodes,
     core.random,
-    (member) => member !== core.self && !isLeaf(member.record) && lives(member),
+    (member) => member !== core.self && !isSpoke(member.record) && lives(member),
   );
   if (members.length === 0) return;
   core.gossipAtMs = core.now + gossipIntervalMs;
@@ -127,8 +127,8 @@ export function onGossipTimeout(core: GossipCore): void {
 
 /** Sends queued updates to one member, preceded by any warning for it. */
 export function tell(core: GossipCore, member: Member): void {
-  // Do not pile calls on a slow member. A leaf polls for its updates.
-  if (member.isBeingTold || isLeaf(member.record)) return;
+  // Do not pile calls on a slow member. A spoke polls for its updates.
+  if (member.isBeingTold || isSpoke(member.record)) return;
   const { updates, items } = takeUpdates(core, member);
   if (updates.length === 0) return;
   member.isBeingTold = true;

@@ -20,13 +20,13 @@ export interface Versions {
   readonly delegateCurrent: number;
 }
 
-/** A member's description of itself. It either has an address, or is a leaf that a hub represents. */
+/** A member's description of itself. It either has an address, or is a spoke that a hub represents. */
 export interface MemberRecord {
   /** Unique in the pool. */
   readonly name: string;
-  /** Empty for a leaf. */
+  /** Empty for a spoke. */
   readonly address: string;
-  /** The name of a leaf's hub. Null for other members. */
+  /** The name of a spoke's hub. Null for other members. */
   readonly hub: string | null;
   readonly tags: Tags;
   readonly versions: Versions;
@@ -118,7 +118,7 @@ export interface Ping {
   from: string;
   target: string;
   updates: readonly Update[];
-  /** The last `sequence` that a leaf received from its hub. 0 in other pings. */
+  /** The last `sequence` that a spoke received from its hub. 0 in other pings. */
   received: number;
 }
 
@@ -176,7 +176,7 @@ export interface Ack {
   updates: readonly Update[];
   /** The responder's coordinate. Null in a relayed reply. */
   coordinate: Coordinate | null;
-  /** The sequence number of the `updates` sent to a leaf, which echoes it as `received`. 0 for other members. */
+  /** The sequence number of the `updates` sent to a spoke, which echoes it as `received`. 0 for other members. */
   sequence: number;
 }
 
@@ -343,7 +343,7 @@ export type MergeRule =
 export interface GossipOptions {
   /** Unique in the pool. */
   name: string;
-  /** The advertised address. Empty for a leaf. */
+  /** The advertised address. Empty for a spoke. */
   address: string;
   tags: Tags;
   versions: Versions;
@@ -355,7 +355,7 @@ export interface GossipOptions {
   mergeRules: readonly MergeRule[];
   /** The networks allowed for callers and members. Null allows all. With a list, host names are refused. */
   allowedNetworks: readonly IpNetwork[] | null;
-  /** A leaf takes only members with this tag value as its hub. Null allows any member with an address. */
+  /** A spoke takes only members with this tag value as its hub. Null allows any member with an address. */
   hubTag: { tag: string; value: string } | null;
   /** The tag, if any, in which a member can override `reconnectTimeoutMs`, as a Go duration (`8h0m0s`). */
   reconnectTimeoutTag: string | null;
@@ -403,7 +403,7 @@ export type GossipInput =
   | { type: "tags"; ref: number; tags: Tags }
   /** The host's event loop was delayed by `ms`. */
   | { type: "loop-delay"; ms: number }
-  /** The host saw activity, other than a request, from a leaf of this hub. */
+  /** The host saw activity, other than a request, from a spoke of this hub. */
   | { type: "heard"; name: string };
 
 // ---------------------------------------------------------------------------------------------------------- effects

@@ -13,9 +13,9 @@ import type { HttpRequest } from "./request.ts";
 
 type Serve = (request: HttpRequest) => Reply | Promise<Reply>;
 
-/** The ID of an agent's cluster; "" if it has none yet. A leaf stores none, and goes by its hub's. */
+/** The ID of an agent's cluster; "" if it has none yet. A spoke stores none, and goes by its hub's. */
 export const clusterIdOf = ({ network, lan }: Agent): string =>
-  lan.leaf === null ? network.client.cluster() : (lan.serverMembers[0]?.tags[CLUSTER_TAG] ?? "");
+  lan.spoke === null ? network.client.cluster() : (lan.serverMembers[0]?.tags[CLUSTER_TAG] ?? "");
 
 function isInMemory({ lan }: Agent): boolean {
   const servers = lan.hub === null ? lan.serverMembers : [];

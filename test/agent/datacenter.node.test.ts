@@ -214,10 +214,10 @@ test("client agents find the servers within seconds after a long partition heals
   });
 });
 
-test("a leaf agent is a full member whose liveness is tracked even after its hub dies", async () => {
+test("a spoke agent is a full member whose liveness is tracked even after its hub dies", async () => {
   await withDatacenter(1, 40, async (cluster, [client]) => {
     assert.ok(client !== undefined);
-    const leaf = await cluster.join("leaf");
+    const spoke = await cluster.join("spoke");
     const all = (): string[] => cluster.nodes.map(({ name }) => `${name} passing`);
     await untilHealth(cluster, all());
     await cluster.until(
@@ -225,13 +225,13 @@ test("a leaf agent is a full member whose liveness is tracked even after its hub
       "gossip has spread",
     );
     for (const list of (await memberLists(cluster)).values()) assert.equal(list, "c4:1,c5:1,s1:1,s2:1,s3:1");
-    assert.equal((await cluster.run(leaf.fetch("PUT", "/v1/kv/a", "1"))).text, "true");
-    assert.equal((await cluster.run(leaf.fetch("GET", "/v1/kv/a?raw"))).text, "1");
-    const node = (await json(cluster, client, `/v1/catalog/node/${leaf.name}`)) as { Node: { Address: string } };
-    assert.equal(node.Node.Address, leaf.host);
+    assert.equal((await cluster.run(spoke.fetch("PUT", "/v1/kv/a", "1"))).text, "true");
+    assert.equal((await cluster.run(spoke.fetch("GET", "/v1/kv/a?raw"))).text, "1");
+    const node = (await json(cluster, client, `/v1/catalog/node/${spoke.name}`)) as { Node: { Address: string } };
+    assert.equal(node.Node.Address, spoke.host);
     const fired = await cluster.run(client.fetch("PUT", "/v1/event/fire/deploy", "v1"));
     await cluster.advance(5000);
-    const events = (await json(cluster, leaf, "/v1/event/list")) as { ID: string }[];
+    const events = (await json(cluster, spoke, "/v1/event/list")) as { ID: string }[];
     assert.deepEqual(
       events.map(({ ID }) => ID),
       [fired.json().ID],
@@ -241,12 +241,12 @@ test("a leaf agent is a full member whose liveness is tracked even after its hub
       await server.crash();
       await cluster.advance(20_000);
       const lists = await memberLists(cluster);
-      assert.match(lists.get(client.name) as string, new RegExp(`${leaf.name}:1`), `while ${server.name} is down`);
+      assert.match(lists.get(client.name) as string, new RegExp(`${spoke.name}:1`), `while ${server.name} is down`);
       await server.restart();
       await untilHealth(cluster, all());
     }
-    await leaf.crash();
-    await untilHealth(cluster, [...all().filter((row) => !row.startsWith(leaf.name)), `${leaf.name} critical`]);
+    await spoke.crash();
+    await untilHealth(cluster, [...all().filter((row) => !row.startsWith(spoke.name)), `${spoke.name} critical`]);
   });
 });
 
@@ -308,7 +308,7 @@ test("a client agent saves and restores snapshots", async () => {
   });
 });
 
-test("an abandoned snapshot download leaves nothing on the server", async () => {
+test("an abandoned snapshot download spokes nothing on the server", async () => {
   await withDatacenter(1, 44, async (cluster, [client]) => {
     assert.ok(client?.running);
     // Enough data for several chunks, even when it is compressed.

@@ -32,7 +32,7 @@ const updates: readonly Update[] = [
   {
     type: "alive",
     incarnation: big,
-    member: member("leaf", { address: "", hub: "n1", tags: toUserMap<string>([]) }),
+    member: member("spoke", { address: "", hub: "n1", tags: toUserMap<string>([]) }),
   },
   { type: "suspect", name: "n1", incarnation: 127, from: "n2" },
   { type: "dead", name: "n1", incarnation: 128, from: "n1" },

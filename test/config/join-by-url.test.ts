@@ -8,7 +8,7 @@ function build(settings: Record<string, unknown>): ReturnType<typeof buildConfig
   return buildConfig({ sources: [{ name: "a", format: "json", text }], flags: null, hostname: "h", interfaces: null });
 }
 
-test("an https URL in retry_join makes the agent a leaf agent that does not gossip", () => {
+test("an https URL in retry_join makes the agent a spoke agent that does not gossip", () => {
   const built = build({ retry_join: ["HTTPS://Dc.example.workers.dev/"], gateway_token: "0123456789abcdef" });
   assert.ok("config" in built, JSON.stringify(built));
   const { hubUrl, ports, gossipLan, gossipWan, timings, disableCoordinates } = built.config;

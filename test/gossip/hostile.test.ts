@@ -238,7 +238,7 @@ test("gossip: a message with the maximum Lamport time does not block later joins
 
 test("gossip answers every random message of the right types without throwing", () => {
   const random = new Random(7);
-  const names = ["me", "b", "c", "d", "leaf"];
+  const names = ["me", "b", "c", "d", "spoke"];
   const pick = <T>(list: readonly T[]): T => list[random.below(list.length)]!;
   const update = (): Update => {
     const name = pick(names);
@@ -249,7 +249,7 @@ test("gossip answers every random message of the right types without throwing", 
           type: "alive",
           incarnation,
           member:
-            name === "leaf"
+            name === "spoke"
               ? { ...recordOf(name), address: "", hub: pick(names) }
               : { ...recordOf(name), address: pick([`${name}:8301`, "other:1"]) },
         };

@@ -33,8 +33,8 @@ const TIMINGS = {
 const alive = (name: string, incarnation = 1): Update => ({ type: "alive", incarnation, member: recordOf(name) });
 const dead = (name: string, from = "m0"): Update => ({ type: "dead", name, incarnation: 1, from });
 const event = (name: string): Update => ({ type: "user-event", time: 5, name, payload: utf8("x"), coalesce: false });
-/** Leaves fill the table, but are never called. */
-const leaf = (name: string): MemberRecord => ({ ...recordOf(name), address: "", hub: "far" });
+/** Spokes fill the table, but are never called. */
+const spoke = (name: string): MemberRecord => ({ ...recordOf(name), address: "", hub: "far" });
 
 class Member {
   readonly gossip: Gossip;
@@ -92,12 +92,12 @@ class Member {
 function pair(others = OTHERS): [Member, Member] {
   const a = new Member("a");
   const b = new Member("b");
-  a.merge([recordOf("b"), ...others.map(leaf)]);
-  b.merge([...others.map(leaf).reverse(), recordOf("a")]);
+  a.merge([recordOf("b"), ...others.map(spoke)]);
+  b.merge([...others.map(spoke).reverse(), recordOf("a")]);
   return [a, b];
 }
 
-const leafAlive = (name: string, incarnation = 1): Update => ({ type: "alive", incarnation, member: leaf(name) });
+const spokeAlive = (name: string, incarnation = 1): Update => ({ type: "alive", incarnation, member: spoke(name) });
 const listed = ({ gossip }: Member): string[] => gossip.members.map((m) => `${m.name}@${m.incarnation} ${m.status}`);
 
 test("gossip: in-sync members of a large pool exchange a digest 40 times smaller than their full state", () => {
@@ -131,8 +131,8 @@ test("gossip: members of a 200-member pool exchange full states instead of diges
 });
 
 for (const [what, updates, check] of [
-  ["a new member", [leafAlive("new")], (one) => one.member("new")?.status === "alive"],
-  ["a newer incarnation", [leafAlive("m7", 2)], (one) => one.member("m7")?.incarnation === 2],
+  ["a new member", [spokeAlive("new")], (one) => one.member("new")?.status === "alive"],
+  ["a newer incarnation", [spokeAlive("m7", 2)], (one) => one.member("m7")?.incarnation === 2],
   ["a suspicion", [{ type: "suspect", name: "m7", incarnation: 1, from: "m0" }], (one) => one.states.suspect === 1],
   ["a death, as a suspicion", [dead("m7")], (one) => one.states.suspect === 1],
   [
@@ -169,7 +169,7 @@ test("gossip: a digest exchange syncs user events in both directions", () => {
 test("gossip: departed members that only one side knows do not cause a digest mismatch", () => {
   const [a, b] = pair();
   const { bytes } = a.exchange(b);
-  for (let at = 0; at < 100; at += 1) b.hear(leafAlive(`gone${at}`), dead(`gone${at}`, `gone${at}`));
+  for (let at = 0; at < 100; at += 1) b.hear(spokeAlive(`gone${at}`), dead(`gone${at}`, `gone${at}`));
   assert.ok(a.exchange(b).bytes < bytes + 20);
 });
 
@@ -177,8 +177,8 @@ test("gossip: a digest exchange makes a restarted member refute its outdated tag
   for (const stale of [0, 1]) {
     const both = [new Member("a"), new Member("b")] as const;
     const tagsOf = (at: number): Record<string, string> => (at === stale ? { run: "earlier" } : {});
-    both[0].merge([{ ...recordOf("b"), tags: tagsOf(1) }, ...OTHERS.map(leaf)]);
-    both[1].merge([{ ...recordOf("a"), tags: tagsOf(0) }, ...OTHERS.map(leaf)]);
+    both[0].merge([{ ...recordOf("b"), tags: tagsOf(1) }, ...OTHERS.map(spoke)]);
+    both[1].merge([{ ...recordOf("a"), tags: tagsOf(0) }, ...OTHERS.map(spoke)]);
     both[0].exchange(both[1]);
     assert.equal(both[stale]!.gossip.self.incarnation, 2);
   }
@@ -210,13 +210,13 @@ test("gossip: a new member of a large pool repeats push-pull with backoff instea
   assert.ok(times[0]! <= 4500, `${times[0]} ms`);
   const gapsS = times.slice(1).map((time, at) => Math.round((time - times[at]!) / 1000));
   assert.deepEqual(gapsS, [6, 12, 24, 48, 96, 150, 150]);
-  a.merge(["x", "y"].map(leaf));
+  a.merge(["x", "y"].map(spoke));
   assert.equal(a.queued, 2, "a little news is still broadcast");
 });
 
 test("gossip: merging after a partition broadcasts the member's own refutation, but not suspicions of other members", () => {
   const [a] = pair();
-  a.merge([...OTHERS.map(leaf), recordOf("a")], "dead");
+  a.merge([...OTHERS.map(spoke), recordOf("a")], "dead");
   assert.equal(a.gossip.states.suspect, OTHERS.length);
   const answer = a.answer({ type: "rumours", from: "b", updates: [] });
   assert.deepEqual(answer.type === "ack" && answer.updates.map(printUpdate), ["alive:a@2"]);
@@ -230,10 +230,10 @@ test("gossip: a burst of joins leaves room in the broadcast queue for a suspicio
   assert.equal(a.queued, 129);
 });
 
-test("gossip: a hub forwards members learned by push-pull to its leaf members", () => {
+test("gossip: a hub forwards members learned by push-pull to its spoke members", () => {
   const a = new Member("a");
-  a.merge([{ ...leaf("own"), hub: "a" }]);
-  a.merge(OTHERS.map(leaf));
+  a.merge([{ ...spoke("own"), hub: "a" }]);
+  a.merge(OTHERS.map(spoke));
   const answer = a.answer({ type: "ping", from: "own", target: "a", updates: [], received: 0 });
   assert.equal(answer.type === "ack" && answer.updates.length, 1 + OTHERS.length);
 });
@@ -242,7 +242,7 @@ test("gossip: a large state is sent to a failed member only after that member re
   const timings = { ...TIMINGS, reconnectIntervalMs: 1000, probeIntervalMs: 100, probeTimeoutMs: 50 };
   const a = new Member("a", { timings });
   const b = new Member("b");
-  a.merge([recordOf("b"), ...OTHERS.map(leaf)]);
+  a.merge([recordOf("b"), ...OTHERS.map(spoke)]);
   a.hear(dead("b"), ...OTHERS.map((name) => dead(name)));
   while (a.gossip.member("b")?.status !== "failed") a.gossip.step((a.now = a.gossip.deadline!), { type: "timeout" });
   const call = a.nextCall();

@@ -48,7 +48,7 @@ test("the member table's subsets and indexes match a full scan after random chan
       scan(({ state }) => state === "dead" || state === "left"),
     );
     assert.deepEqual(
-      names(table.leaves),
+      names(table.spokes),
       scan((one) => one.record.address === ""),
     );
     assert.deepEqual(
@@ -104,8 +104,8 @@ test("gossip picks distinct, uniformly random members among those that match a f
 
 test("each gossip round probes every live, callable peer once, in a new order", () => {
   const table = tableOf(...Array.from({ length: 12 }, () => "alive" as const), "dead", "left", "suspect");
-  const leaf = table.add({ ...recordOf("leaf"), address: "", hub: "m1" }, 0);
-  table.setState(leaf, "alive", 0);
+  const spoke = table.add({ ...recordOf("spoke"), address: "", hub: "m1" }, 0);
+  table.setState(spoke, "alive", 0);
   const ring = new ProbeRing(table, new Random(1), table.get("m0")!);
   const rounds = [0, 1, 2].map(() => Array.from({ length: 12 }, () => ring.next()!.record.name));
   for (const round of rounds)
@@ -113,7 +113,7 @@ test("each gossip round probes every live, callable peer once, in a new order", 
       [...round].sort(),
       [...table.all]
         .map(({ record }) => record.name)
-        .filter((name) => !["m0", "m12", "m13", "leaf"].includes(name))
+        .filter((name) => !["m0", "m12", "m13", "spoke"].includes(name))
         .sort(),
     );
   assert.notDeepEqual(rounds[0], rounds[1]);

@@ -461,16 +461,16 @@ test("a user event reaches every member once, except a late joiner that ignores 
   assert.equal(count(m1), 3, "the Lamport clock of one that came later is not behind");
 });
 
-test("a leaf member exchanges membership with the whole pool without accepting incoming calls", () => {
+test("a spoke member exchanges membership with the whole pool without accepting incoming calls", () => {
   const network = settled(5);
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m1:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m1:8301");
   until(network, 5000, () => isConverged(network, 6), "known");
   const m0 = network.host("m0");
-  assert.equal(m0.gossip.member("leaf")?.hub, "m1");
+  assert.equal(m0.gossip.member("spoke")?.hub, "m1");
   network.step(network.host("m3"), { type: "user-event", ref: 1, name: "x", payload: utf8(""), coalesce: false });
-  network.step(leaf, { type: "user-event", ref: 1, name: "y", payload: utf8(""), coalesce: false });
-  network.step(leaf, { type: "tags", ref: 2, tags: { role: "browser" } });
+  network.step(spoke, { type: "user-event", ref: 1, name: "y", payload: utf8(""), coalesce: false });
+  network.step(spoke, { type: "tags", ref: 2, tags: { role: "browser" } });
   network.kill(network.host("m4"));
   network.run(30_000);
   const events = ({ effects }: Host): string =>
@@ -478,43 +478,43 @@ test("a leaf member exchanges membership with the whole pool without accepting i
       .flatMap((effect) => (effect.type === "user-event" ? [effect.name] : []))
       .sort()
       .join();
-  for (const host of [leaf, m0]) assert.equal(events(host), "x,y", host.name);
-  assert.equal(status(leaf, "m4"), "failed");
-  assert.deepEqual(m0.gossip.member("leaf")?.tags, { role: "browser" });
-  assert.ok(!told(m0).includes("failed leaf"));
-  network.kill(leaf);
+  for (const host of [spoke, m0]) assert.equal(events(host), "x,y", host.name);
+  assert.equal(status(spoke, "m4"), "failed");
+  assert.deepEqual(m0.gossip.member("spoke")?.tags, { role: "browser" });
+  assert.ok(!told(m0).includes("failed spoke"));
+  network.kill(spoke);
   until(
     network,
     30_000,
-    () => [m0, network.host("m1")].every((host) => status(host, "leaf") === "failed"),
+    () => [m0, network.host("m1")].every((host) => status(host, "spoke") === "failed"),
     "seen to be gone",
   );
 });
 
-test("a leaf member switches to another hub when its hub dies, and is never declared dead", () => {
+test("a spoke member switches to another hub when its hub dies, and is never declared dead", () => {
   const network = settled(5);
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m1:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m1:8301");
   until(network, 5000, () => isConverged(network, 6), "known");
   network.kill(network.host("m1"));
   network.run(60_000);
   const m0 = network.host("m0");
-  assert.equal(status(m0, "leaf"), "alive");
-  assert.notEqual(m0.gossip.member("leaf")?.hub, "m1");
-  for (const host of network.hosts) if (host.isUp) assert.ok(!told(host).includes("failed leaf"), host.name);
+  assert.equal(status(m0, "spoke"), "alive");
+  assert.notEqual(m0.gossip.member("spoke")?.hub, "m1");
+  for (const host of network.hosts) if (host.isUp) assert.ok(!told(host).includes("failed spoke"), host.name);
 });
 
-test("a leaf member finds a member that changed its address while the leaf was partitioned", () => {
+test("a spoke member finds a member that changed its address while the spoke was partitioned", () => {
   const network = settled(4);
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m0:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m0:8301");
   network.run(2000);
-  for (const { name } of network.hosts) if (name !== "leaf") network.cut(name, "leaf");
+  for (const { name } of network.hosts) if (name !== "spoke") network.cut(name, "spoke");
   network.kill(network.host("m1"));
   until(
     network,
     60_000,
-    () => network.hosts.every((host) => !host.isUp || host === leaf || status(host, "m1") === "failed"),
+    () => network.hosts.every((host) => !host.isUp || host === spoke || status(host, "m1") === "failed"),
     "failed",
   );
   network.run(LAN_TIMINGS.deadNodeReclaimMs);
@@ -522,116 +522,116 @@ test("a leaf member finds a member that changed its address while the leaf was p
   join(network, moved, "m0:8301");
   network.run(10_000);
   network.cuts.clear();
-  const address = (): string | undefined => leaf.gossip.member("m1")?.address;
-  until(network, 120_000, () => address() === "moved:8301", `the leaf has it at ${address()}`);
+  const address = (): string | undefined => spoke.gossip.member("m1")?.address;
+  until(network, 120_000, () => address() === "moved:8301", `the spoke has it at ${address()}`);
 });
 
-test("a leaf member notifies its host when it has lost all hubs", () => {
+test("a spoke member notifies its host when it has lost all hubs", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m0:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m0:8301");
   until(network, 5000, () => isConverged(network, 3), "known");
   network.kill(m0);
   network.kill(m1);
-  until(network, 60_000, () => leaf.gossip.counts.failed === 2, "both have failed");
+  until(network, 60_000, () => spoke.gossip.counts.failed === 2, "both have failed");
   network.add("m1");
-  until(network, 60_000, () => status(leaf, "m1") === "alive", "one is back");
+  until(network, 60_000, () => status(spoke, "m1") === "alive", "one is back");
 });
 
-test("a leaf member that dies together with its hub is declared dead too", () => {
+test("a spoke member that dies together with its hub is declared dead too", () => {
   const network = settled(5);
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m1:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m1:8301");
   until(network, 5000, () => isConverged(network, 6), "known");
-  for (const host of [leaf, network.host("m1")]) network.kill(host);
+  for (const host of [spoke, network.host("m1")]) network.kill(host);
   until(network, 60_000, () => network.hosts.every((host) => !host.isUp || host.gossip.counts.failed === 2), "both");
 });
 
-test("gossip: the newer of two leaf members with the same name must leave", () => {
+test("gossip: the newer of two spoke members with the same name must leave", () => {
   const network = settled(4);
-  const leaves = ["m1", "m2"].map((hub, at) => {
-    const leaf = network.add("leaf", { address: "", tags: { id: String(at) } });
-    join(network, leaf, `${hub}:8301`);
+  const spokes = ["m1", "m2"].map((hub, at) => {
+    const spoke = network.add("spoke", { address: "", tags: { id: String(at) } });
+    join(network, spoke, `${hub}:8301`);
     network.run(5000);
-    return leaf;
+    return spoke;
   });
-  const [first, second] = leaves as [Host, Host];
+  const [first, second] = spokes as [Host, Host];
   const isLost = ({ effects }: Host): boolean => effects.some(({ type }) => type === "name-lost");
   until(network, 300_000, () => isLost(first) || isLost(second), "settled");
   assert.ok(isLost(second));
   network.kill(second);
   network.run(300_000);
   assert.ok(!isLost(first));
-  assert.deepEqual(network.host("m0").gossip.member("leaf")?.tags, { id: "0" });
+  assert.deepEqual(network.host("m0").gossip.member("spoke")?.tags, { id: "0" });
 });
 
-test("a leaf member refutes outdated gossip about itself, and keeps its name", () => {
+test("a spoke member refutes outdated gossip about itself, and keeps its name", () => {
   const network = settled(3);
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m1:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m1:8301");
   until(network, 5000, () => isConverged(network, 4), "known");
-  const isLost = (): boolean => leaf.effects.some(({ type }) => type === "name-lost");
-  const old = { ...recordOf("leaf"), address: "", hub: "m2", tags: { of: "a former life" } };
+  const isLost = (): boolean => spoke.effects.some(({ type }) => type === "name-lost");
+  const old = { ...recordOf("spoke"), address: "", hub: "m2", tags: { of: "a former life" } };
   const hear = (incarnation: number): void => {
     const updates = [{ type: "alive", incarnation, member: old }] as const;
-    network.step(leaf, { type: "request", id: 0, from: "m1:8301", message: { type: "rumours", from: "m1", updates } });
+    network.step(spoke, { type: "request", id: 0, from: "m1:8301", message: { type: "rumours", from: "m1", updates } });
   };
   // Up to three such claims may be leftovers from a partitioned pool.
   for (let times = 1; times <= 3; times += 1) {
-    const incarnation = leaf.gossip.self.incarnation + 1;
+    const incarnation = spoke.gossip.self.incarnation + 1;
     hear(incarnation);
-    assert.ok(leaf.gossip.self.incarnation > incarnation, "refuted");
+    assert.ok(spoke.gossip.self.incarnation > incarnation, "refuted");
     assert.ok(!isLost(), `${times}`);
   }
-  hear(leaf.gossip.self.incarnation + 1);
+  hear(spoke.gossip.self.incarnation + 1);
   assert.ok(isLost());
 });
 
-test("a leaf member and its hub with different probe intervals do not suspect each other", () => {
+test("a spoke member and its hub with different probe intervals do not suspect each other", () => {
   const often = { ...LAN_TIMINGS, probeIntervalMs: 100, probeTimeoutMs: 50, gossipIntervalMs: 100 };
   const seldom = { ...LAN_TIMINGS, probeIntervalMs: 10_000 };
   // Mix timings, such as those of a development agent, a browser, and an agent configured to gossip rarely.
-  for (const [ofHub, ofLeaf] of [
+  for (const [ofHub, ofSpoke] of [
     [often, LAN_TIMINGS],
     [LAN_TIMINGS, seldom],
     [often, seldom],
     [seldom, often],
   ] as const) {
     const network = settled(1, { timings: ofHub });
-    const leaf = network.add("leaf", { address: "", timings: ofLeaf });
-    join(network, leaf, "m0:8301");
+    const spoke = network.add("spoke", { address: "", timings: ofSpoke });
+    join(network, spoke, "m0:8301");
     network.run(60_000);
     const m0 = network.host("m0");
-    assert.deepEqual(told(m0), ["join leaf"]);
-    network.kill(leaf);
-    until(network, 300_000, () => status(m0, "leaf") === "failed", "its end is seen");
+    assert.deepEqual(told(m0), ["join spoke"]);
+    network.kill(spoke);
+    until(network, 300_000, () => status(m0, "spoke") === "failed", "its end is seen");
   }
 });
 
-test("a leaf member can leave the pool", () => {
+test("a spoke member can leave the pool", () => {
   const network = settled(3);
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m1:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m1:8301");
   until(network, 5000, () => isConverged(network, 4), "known");
-  network.step(leaf, { type: "leave" });
-  until(network, 20_000, () => leaf.gossip.hasLeft, "left");
-  for (const name of ["m0", "m1", "m2"]) assert.equal(status(network.host(name), "leaf"), "left", name);
+  network.step(spoke, { type: "leave" });
+  until(network, 20_000, () => spoke.gossip.hasLeft, "left");
+  for (const name of ["m0", "m1", "m2"]) assert.equal(status(network.host(name), "spoke"), "left", name);
 });
 
-test("a leaf member stays alive without calls while its hub sees other activity from it", () => {
+test("a spoke member stays alive without calls while its hub sees other activity from it", () => {
   const network = settled(3);
-  const leaf = network.add("leaf", { address: "" });
-  join(network, leaf, "m1:8301");
+  const spoke = network.add("spoke", { address: "" });
+  join(network, spoke, "m1:8301");
   until(network, 5000, () => isConverged(network, 4), "known");
-  network.freeze(leaf);
+  network.freeze(spoke);
   const heard = (): void => {
-    network.step(network.host("m1"), { type: "heard", name: "leaf" });
+    network.step(network.host("m1"), { type: "heard", name: "spoke" });
     network.at(network.now + 1000, heard);
   };
   heard();
   network.run(60_000);
-  assert.equal(status(network.host("m0"), "leaf"), "alive");
+  assert.equal(status(network.host("m0"), "spoke"), "alive");
 });
 
 test("network coordinates are learned from the round-trip times of gossip probes", () => {

@@ -86,7 +86,7 @@ export class Host {
   readonly effects: GossipEffect[] = [];
   constructor(options: GossipOptions) {
     this.name = options.name;
-    this.address = options.address === "" ? `leaf:${options.name}` : options.address;
+    this.address = options.address === "" ? `spoke:${options.name}` : options.address;
     this.gossip = new Gossip(options);
   }
 }

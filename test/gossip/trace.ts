@@ -6,7 +6,7 @@ import { utf8 } from "../../src/util/bytes.ts";
 import { startPool } from "./network.ts";
 import { printEffect } from "./print.ts";
 
-/** The run covers loss, crashes, stalls, departures, events, a hub's leaves and coordinates. */
+/** The run covers loss, crashes, stalls, departures, events, a hub's spokes and coordinates. */
 export function traceHash(seed: number): string {
   const network = startPool(24, { seed, loss: 0.05, latencyMs: 3, timings: { reconnectIntervalMs: 5000 } });
   let hash = 0n;
@@ -17,8 +17,8 @@ export function traceHash(seed: number): string {
     const point = effect.type === "respond" && effect.message.type === "ack" ? effect.message.coordinate : null;
     hash = fnv1a64(utf8(`${hash} ${network.now} ${host.name} ${printEffect(effect)} ${point?.Vec.join() ?? ""}`));
   };
-  const leaf = network.add("leaf", { address: "" });
-  network.at(3000, () => network.step(leaf, { type: "join", ref: 1, addresses: ["m3:8301"], ignoreOld: false }));
+  const spoke = network.add("spoke", { address: "" });
+  network.at(3000, () => network.step(spoke, { type: "join", ref: 1, addresses: ["m3:8301"], ignoreOld: false }));
   network.at(4000, () => network.kill(network.host("m4")));
   network.at(5000, () => network.step(network.host("m5"), { type: "leave" }));
   network.at(6000, () =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Outbox } from "../../src/gossip/leaf-outbox.ts";
+import { Outbox } from "../../src/gossip/spoke-outbox.ts";
 import { updateSize } from "../../src/gossip/update-size.ts";
 import type { Update } from "../../src/gossip/types.ts";
 import type { QueuedUpdate } from "../../src/gossip/update-queue.ts";
@@ -111,7 +111,7 @@ test("gossip: a full queue evicts the most-sent update", () => {
   assert.equal(queue.overflowed, 1, "one that takes the place of another needs no room");
 });
 
-test("gossip: a hub resends every update until its leaf member acknowledges it", () => {
+test("gossip: a hub resends every update until its spoke member acknowledges it", () => {
   const outbox = new Outbox(10);
   const queue = new UpdateQueue(10);
   outbox.put(queue.put(alive("a")));
@@ -126,7 +126,7 @@ test("gossip: a hub resends every update until its leaf member acknowledges it",
   assert.deepEqual(outbox.take(third.sequence, 1000).updates, []);
 });
 
-test("gossip: a leaf member's update queue limits both message size and backlog", () => {
+test("gossip: a spoke member's update queue limits both message size and backlog", () => {
   const outbox = new Outbox(3);
   const queue = new UpdateQueue(10);
   for (const name of ["a", "b", "c", "d"]) outbox.put(queue.put(alive(name)));
@@ -142,7 +142,7 @@ test("gossip: filling the last bytes of a message does not scan the whole update
   assert.equal(printed(queue.take(500, 4)), "event:large@1");
 });
 
-test("gossip: a member's state and its intent do not replace each other in a leaf member's queue", () => {
+test("gossip: a member's state and its intent do not replace each other in a spoke member's queue", () => {
   const outbox = new Outbox(10);
   const queue = new UpdateQueue(10);
   outbox.put(queue.put(alive("a")));

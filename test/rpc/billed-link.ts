@@ -1,6 +1,6 @@
 // Machines and a stand-in for a Worker on a virtual clock, with a count of the calls between them.
 import assert from "node:assert/strict";
-import { encodeMessage, PING_TEXT, PONG_TEXT } from "../../src/agent/pool/leaf-messages.ts";
+import { encodeMessage, PING_TEXT, PONG_TEXT } from "../../src/agent/pool/spoke-messages.ts";
 import { createAgent } from "../../src/index.ts";
 import type { Platform } from "../../src/platform.ts";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
@@ -11,7 +11,7 @@ const EDGE = "https://edge.example";
 const MACHINES = "https://machines.example";
 const DEV = testConfig({ flags: ["-dev"] });
 /** What a URL in `retry_join` sets. */
-const LEAF = {
+const SPOKE = {
   gossipWan: null,
   hub: EDGE,
   disableCoordinates: true,
@@ -19,7 +19,7 @@ const LEAF = {
 };
 const DAY_MS = 86_400_000;
 
-/** Admits a leaf, and answers its pings. */
+/** Admits a spoke, and answers its pings. */
 const webSocket: Platform["webSocket"] = (_url, _headers, listener) => {
   queueMicrotask(() => listener.opened());
   const welcome = encodeMessage({ type: "welcome", members: [] });
@@ -56,7 +56,7 @@ export async function billedLink({
     // With the timings of -dev, a virtual hour takes minutes.
     raft: { heartbeatTimeoutMs: 5000, electionTimeoutMs: 5000, leaderLeaseTimeoutMs: 2500 },
     configOf: ({ kind, datacenter, host }) => {
-      if (kind === "leaf") return LEAF;
+      if (kind === "spoke") return SPOKE;
       const other =
         datacenter === "edge" ? { name: "dc1", address: MACHINES } : { name: "edge", address: EDGE, sleeps };
       const gossipLan = { ...DEV.gossipLan, advertiseAddress: host, gossipIntervalMs: 1000, probeIntervalMs: 5000 };
@@ -125,6 +125,6 @@ export async function billedLink({
 export const WAYS: Record<string, (link: BilledLink) => Promise<[Node[], string]>> = {
   "three servers": async ({ servers }) => [servers, "edge"],
   "a client agent of three servers": async ({ cluster }) => [[await cluster.join("client", "dc1")], "edge"],
-  "a client agent of the Worker": async ({ cluster }) => [[await cluster.join("leaf", "edge")], "edge"],
+  "a client agent of the Worker": async ({ cluster }) => [[await cluster.join("spoke", "edge")], "edge"],
   "the Worker": async ({ edge }) => [[edge], "dc1"],
 };

@@ -70,8 +70,8 @@ const PORT = 8300;
 const SERF_PORT = 8301;
 const WAN_PORT = 8302;
 const DATACENTER = "dc1";
-/** A leaf is a client agent that accepts no incoming calls. */
-export type NodeKind = "server" | "client" | "leaf";
+/** A spoke is a client agent that accepts no incoming calls. */
+export type NodeKind = "server" | "client" | "spoke";
 
 const RETRY_JOIN_MS = 1000;
 const NEVER = new Promise<never>(() => {});
@@ -305,7 +305,7 @@ export class Cluster {
       );
       if (this.#isLost(from, to)) return;
       this.at(this.nowMs + this.#delay(from, to) + bytes.length / this.bytesPerMs, () => {
-        const target = this.#node(to)?.kind === "leaf" ? null : (this.#node(to)?.running ?? null);
+        const target = this.#node(to)?.kind === "spoke" ? null : (this.#node(to)?.running ?? null);
         if (target === null) {
           this.at(
             this.nowMs + this.#delay(to, from),
@@ -471,12 +471,12 @@ export class Node {
         raft: { ...base.raft, ...cluster.options.raft },
         server: this.kind === "server",
         bootstrapExpect: cluster.expect,
-        ...(this.kind === "leaf" ? { ports: { ...base.ports, serfLan: -1 } } : {}),
+        ...(this.kind === "spoke" ? { ports: { ...base.ports, serfLan: -1 } } : {}),
         gossipLan: {
           ...base.gossipLan,
           advertiseAddress: this.host,
           reconnectTimeoutMs: cluster.options.reconnectTimeoutMs ?? base.gossipLan.reconnectTimeoutMs,
-          port: this.kind === "leaf" ? -1 : base.gossipLan.port,
+          port: this.kind === "spoke" ? -1 : base.gossipLan.port,
         },
         retryJoin: {
           ...base.retryJoin,

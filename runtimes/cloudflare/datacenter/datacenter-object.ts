@@ -30,7 +30,7 @@ import { configOf, sizeNote } from "./agent-settings.ts";
 import { answerClaim, ownDatacenter } from "./jurisdiction-claim.ts";
 import { withKeptInvitation } from "./kept-invitation.ts";
 import { answerNewName } from "./known-names.ts";
-import { hubOf } from "./leaf-sockets.ts";
+import { hubOf } from "./spoke-sockets.ts";
 import { ManagementToken } from "./management-token.ts";
 import { serveCall } from "./datacenter-calls.ts";
 import { withinMemory } from "./plain-requests.ts";

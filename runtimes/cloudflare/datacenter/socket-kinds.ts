@@ -1,6 +1,6 @@
 // The kinds of WebSocket that a datacenter object accepts. Each has its own file.
 import { compactWatchSockets } from "./compact-watch-sockets.ts";
-import { leaves } from "./leaf-sockets.ts";
+import { spokes } from "./spoke-sockets.ts";
 import { pollSockets } from "./blocking-query-sockets.ts";
 import { replicaSockets } from "./replica-sockets.ts";
 import type { SocketPurpose } from "./sockets.ts";
@@ -13,6 +13,6 @@ export const PURPOSES: readonly SocketPurpose[] = [
   watchSockets,
   pollSockets,
   replicaSockets,
-  leaves,
+  spokes,
   tunnelSockets,
 ];

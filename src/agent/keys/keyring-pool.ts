@@ -1,5 +1,5 @@
 // Lists or changes the keys of every member of a pool. Each member gets its own sealed query on the pool's path, and
-// the replies are tallied as in Serf. Other members can relay a query that gets no reply (`relay-factor`). Leaves
+// the replies are tallied as in Serf. Other members can relay a query that gets no reply (`relay-factor`). Spokes
 // cannot be called, so they receive the operation as a pool event and send their result back as a query.
 // https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/rotate/vm
 import { decode, encode } from "../../codec/value.ts";
@@ -70,7 +70,7 @@ interface MemberResult {
   readonly error: string;
 }
 
-/** The event that carries an operation to leaves. */
+/** The event that carries an operation to spokes. */
 interface Call {
   readonly id: string;
   readonly ask: Ask;
@@ -82,8 +82,8 @@ interface Call {
 export const KEYRING_EVENT = "proconsul:keyring";
 
 const TIMEOUT_MS = 5000;
-/** A leaf receives an event only on its next call to its hub. */
-const LEAF_TIMEOUT_MS = 10_000;
+/** A spoke receives an event only on its next call to its hub. */
+const SPOKE_TIMEOUT_MS = 10_000;
 /** Older events are ignored, since events are replayed to members that were away. */
 const EVENT_AGE_MS = 60_000;
 const AT_ONCE = 64;
@@ -94,7 +94,7 @@ const OPERATIONS: readonly unknown[] = ["list", "install", "use", "remove"];
 export class KeyringPool {
   readonly #options: KeyringPoolOptions;
   readonly #head: Uint8Array;
-  /** Callbacks for pending leaf replies, by operation id and member name. */
+  /** Callbacks for pending spoke replies, by operation id and member name. */
   readonly #awaited = new Map<string, (told: MemberResult) => void>();
 
   constructor(options: KeyringPoolOptions) {
@@ -108,9 +108,9 @@ export class KeyringPool {
     const ask: Ask = { type: "ask", operation, key };
     const members = pool.members.filter(({ status }) => status === "alive" || status === "leaving");
     const told = new Map<string, MemberResult>();
-    const leaves = members.filter(({ address, name }) => address === "" && name !== pool.self.name);
-    const hearing = leaves.length === 0 ? Promise.resolve() : this.#tellLeaves(ask, leaves, told);
-    const others = members.filter((member) => !leaves.includes(member));
+    const spokes = members.filter(({ address, name }) => address === "" && name !== pool.self.name);
+    const hearing = spokes.length === 0 ? Promise.resolve() : this.#tellSpokes(ask, spokes, told);
+    const others = members.filter((member) => !spokes.includes(member));
     const next = others[Symbol.iterator]();
     const work = async (): Promise<void> => {
       for (const member of next) told.set(member.name, await this.#ask(member, ask, members, relayFactor));
@@ -130,7 +130,7 @@ export class KeyringPool {
   }
 
   /**
-   * Handles a keyring event. Only leaves act on it.
+   * Handles a keyring event. Only spokes act on it.
    * @param isSealed all members have proved that they hold a key. Otherwise the event could be forged.
    */
   async heard(payload: Uint8Array, isSealed: boolean): Promise<void> {
@@ -212,12 +212,12 @@ export class KeyringPool {
     return told;
   }
 
-  /** Fires one event for all leaves and waits for each one's reply. */
-  async #tellLeaves(ask: Ask, leaves: readonly MemberView[], told: Map<string, MemberResult>): Promise<void> {
+  /** Fires one event for all spokes and waits for each one's reply. */
+  async #tellSpokes(ask: Ask, spokes: readonly MemberView[], told: Map<string, MemberResult>): Promise<void> {
     const { pool, platform, timers } = this.#options;
     const id = uuid(platform.random(16));
     const call: Call = { id, ask, replyTo: pool.self.address, atMs: platform.wall() };
-    const answers = leaves.map(
+    const answers = spokes.map(
       ({ name }) =>
         new Promise<void>((resolve) => {
           const end = (answer: MemberResult): void => {
@@ -226,7 +226,7 @@ export class KeyringPool {
             told.set(name, answer);
             resolve();
           };
-          const timer = timers.after(LEAF_TIMEOUT_MS, () => end(refused("no answer in time")));
+          const timer = timers.after(SPOKE_TIMEOUT_MS, () => end(refused("no answer in time")));
           this.#awaited.set(`${id} ${name}`, end);
         }),
     );

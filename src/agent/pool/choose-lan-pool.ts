@@ -1,5 +1,5 @@
-// Chooses the agent's LAN pool: a leaf pool if `retry_join` names a URL, a hub pool if the platform holds the
-// sockets of leaves, and a gossip pool otherwise.
+// Chooses the agent's LAN pool: a spoke pool if `retry_join` names a URL, a hub pool if the platform holds the
+// sockets of spokes, and a gossip pool otherwise.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { Peers, Platform } from "../../platform.ts";
@@ -17,7 +17,7 @@ import { poolSettings } from "./gossip-settings.ts";
 import { SERVER_TAG } from "./join-refusals.ts";
 import { serversOf } from "./known-servers.ts";
 import type { LanPool } from "./lan-pool.ts";
-import type { LeafPool } from "./leaf-pool.ts";
+import type { SpokePool } from "./spoke-pool.ts";
 import { DEV_TAG, isReadReplica, isServer, serverTags } from "./member-tags.ts";
 import type { PoolConstructors } from "./pool-constructors.ts";
 import type { JoinResult } from "./retry-join.ts";
@@ -44,10 +44,10 @@ export interface LanPoolsOptions {
   nodes(except: readonly string[]): readonly PoolNode[] | null;
 }
 
-/** Exactly one of `gossip`, `leaf` and `hub` is set, and `pool` refers to it. */
+/** Exactly one of `gossip`, `spoke` and `hub` is set, and `pool` refers to it. */
 export class LanPools {
   readonly gossip: GossipPool | null;
-  readonly leaf: LeafPool | null;
+  readonly spoke: SpokePool | null;
   readonly hub: HubPool | null;
   readonly pool: LanPool;
   readonly #given: Pick<PoolOptions, "datacenter">;
@@ -67,7 +67,8 @@ export class LanPools {
         "this agent runs in a Worker: it cannot join other agents by retry_join or gossip",
       );
     };
-    this.leaf = config.hubUrl === "" ? null : needs().leaf({ ...given, ...hubConnection(config, platform), attached });
+    this.spoke =
+      config.hubUrl === "" ? null : needs().spoke({ ...given, ...hubConnection(config, platform), attached });
     this.hub =
       platform.hub === undefined
         ? null
@@ -80,8 +81,8 @@ export class LanPools {
             reconnectTimeoutMs: config.gossipLan.reconnectTimeoutMs,
             wall: () => platform.wall(),
           });
-    this.gossip = this.leaf === null && this.hub === null ? needs().gossip(given) : null;
-    this.pool = (this.leaf ?? this.hub ?? this.gossip) as LanPool;
+    this.gossip = this.spoke === null && this.hub === null ? needs().gossip(given) : null;
+    this.pool = (this.spoke ?? this.hub ?? this.gossip) as LanPool;
   }
 
   /** Joins those addresses that have no live member. Does nothing without gossip. @throws as `join` does. */
@@ -124,7 +125,7 @@ export class LanPools {
   /** The servers that a client agent can use. A `-dev` server without a vote is there only for its own callers. */
   get servers(): Peer[] {
     const isUsable = ({ tags }: MemberView): boolean => tags[DEV_TAG] === undefined || !isReadReplica(tags);
-    return this.leaf?.servers ?? serversOf(this.serverMembers.filter(isUsable), this.#given.datacenter);
+    return this.spoke?.servers ?? serversOf(this.serverMembers.filter(isUsable), this.#given.datacenter);
   }
 }
 

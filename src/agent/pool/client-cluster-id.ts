@@ -90,7 +90,7 @@ export class ClientCluster {
 
   /** Loads what is stored. Returns the member tags, unless they are the configured ones. */
   async load(): Promise<Tags | undefined> {
-    // A leaf only ever joins its hub, so it needs no cluster ID.
+    // A spoke only ever joins its hub, so it needs no cluster ID.
     if (this.#agent.lan.gossip !== null && (await this.#tag.load())) await this.remembered.load(this.#tag.value);
     return this.#tag.value === "" && this.#agent.moreTags.size === 0 ? undefined : this.#tags;
   }

@@ -34,7 +34,7 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
   const pool = kind === "lan" ? config.gossipLan : config.gossipWan;
   assert(pool !== null, "an agent without a WAN port has no WAN pool");
   const { nodeName, datacenter } = config;
-  // A client agent with its LAN port disabled is a leaf. It cannot be called, so a server gossips on its behalf.
+  // A client agent with its LAN port disabled is a spoke. It cannot be called, so a server gossips on its behalf.
   const isReachable = pool.port > 0;
   return {
     kind,
@@ -48,7 +48,7 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
       limits: { ...GOSSIP_LIMITS, userEventBytes: EVENT_BYTES_MAX },
       mergeRules: kind === "lan" ? lanRules(datacenter) : WAN_RULES,
       allowedNetworks: pool.allowedCidrs.length > 0 ? pool.allowedCidrs : null,
-      // Leaves use servers as hubs, since servers are long-lived.
+      // Spokes use servers as hubs, since servers are long-lived.
       hubTag: kind === "lan" ? SERVER_TAG : null,
       reconnectTimeoutTag: kind === "lan" ? RECONNECT_TIMEOUT_TAG : null,
       identityTag: "id",

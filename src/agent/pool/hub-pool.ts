@@ -1,10 +1,10 @@
-// The pool of a hibernating datacenter, on its only server. There is no gossip: the other members are leaves, each with
-// an open WebSocket, and liveness comes from those sockets. A live leaf's record is attached to its socket and failed
-// leaves are stored in a blob, so hibernation loses nothing.
+// The pool of a hibernating datacenter, on its only server. There is no gossip: the other members are spokes, each with
+// an open WebSocket, and liveness comes from those sockets. A live spoke's record is attached to its socket and failed
+// spokes are stored in a blob, so hibernation loses nothing.
 //
-// - A socket closes: the leaf has `GRACE_MS` to reconnect before it is marked failed.
-// - A leaf stops pinging: a sweep every `SWEEP_MS` detects it. Only this sweep wakes the agent for an idle leaf.
-// - The runtime drops all sockets (on a deploy): leaves have `RETURN_MS` after startup to reconnect.
+// - A socket closes: the spoke has `GRACE_MS` to reconnect before it is marked failed.
+// - A spoke stops pinging: a sweep every `SWEEP_MS` detects it. Only this sweep wakes the agent for an idle spoke.
+// - The runtime drops all sockets (on a deploy): spokes have `RETURN_MS` after startup to reconnect.
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Hub, HubLink, Blobs } from "../../platform.ts";
@@ -15,7 +15,7 @@ import { isUuid, text, utf8 } from "../../util/bytes.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { hasOlderTags, olderMessage } from "./older-agents.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
-import { CLOSED, decodeLeafMessage, encodeMessage, type HubMessage, type LeafRecord } from "./leaf-messages.ts";
+import { CLOSED, decodeSpokeMessage, encodeMessage, type HubMessage, type SpokeRecord } from "./spoke-messages.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { MEMBER_VERSIONS } from "./member-tags.ts";
 import { EVENT_WORDS } from "./event-words.ts";
@@ -38,7 +38,7 @@ export interface HubPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter
 const GRACE_MS = 5000;
 const RETURN_MS = 30_000;
 const SWEEP_MS = 60_000;
-/** Leaves ping every ten seconds. */
+/** Spokes ping every ten seconds. */
 const SILENT_MS = 35_000;
 const GONE_BLOB = "serf/gone-leaves.json";
 const NAME_CHARS_MAX = 255;
@@ -53,7 +53,7 @@ interface Known {
 }
 
 /** The stored record of a failed member. */
-interface Gone extends LeafRecord {
+interface Gone extends SpokeRecord {
   readonly atMs: number;
 }
 
@@ -93,9 +93,9 @@ export class HubPool implements LanPool {
     for (const { atMs, ...record } of readGone(await blobs.read(GONE_BLOB)))
       this.#known.set(record.name, { view: this.#view(record, "failed"), link: null, atMs });
     for (const link of hub.links()) {
-      // This leaf has not sent its hello yet.
+      // This spoke has not sent its hello yet.
       if (link.record === "") continue;
-      const record = JSON.parse(link.record) as LeafRecord;
+      const record = JSON.parse(link.record) as SpokeRecord;
       this.#known.set(record.name, { view: this.#view(record, "alive"), link, atMs: wall() });
     }
     this.#isStarted = true;
@@ -103,9 +103,9 @@ export class HubPool implements LanPool {
     this.#sweep();
   }
 
-  /** Handles a message from a leaf, or from an agent that is trying to join. */
+  /** Handles a message from a spoke, or from an agent that is trying to join. */
   message(link: HubLink, sent: string): void {
-    const message = sent.length > MESSAGE_CHARS_MAX ? null : decodeLeafMessage(sent);
+    const message = sent.length > MESSAGE_CHARS_MAX ? null : decodeSpokeMessage(sent);
     if (message === null) return refuse(link, "the message is malformed or from an incompatible version");
     if (message.type === "hello") return this.#hello(link, message);
     const known = this.#linked(link);
@@ -127,7 +127,7 @@ export class HubPool implements LanPool {
     }
   }
 
-  /** Called when either side closes a leaf's socket. */
+  /** Called when either side closes a spoke's socket. */
   closed(link: HubLink): void {
     const known = this.#linked(link);
     if (known === undefined) return;
@@ -158,7 +158,7 @@ export class HubPool implements LanPool {
 
   loopDelay(): void {}
 
-  /** A hub never leaves, since its leaves have no other server. It stops silently and restarts on demand. */
+  /** A hub never leaves, since its spokes have no other server. It stops silently and restarts on demand. */
   leave(): Promise<void> {
     return Promise.resolve();
   }
@@ -175,7 +175,7 @@ export class HubPool implements LanPool {
 
   // ---------------------------------------------------------------------------------------------------------- changes
 
-  #hello(link: HubLink, { name, tags, versions }: LeafRecord): void {
+  #hello(link: HubLink, { name, tags, versions }: SpokeRecord): void {
     this.#fill();
     const record = JSON.stringify({ name, tags, versions });
     const fault = record.length > RECORD_CHARS_MAX ? "its tags are too long" : this.#fault(link, name, tags);
@@ -203,7 +203,7 @@ export class HubPool implements LanPool {
     this.#arm();
   }
 
-  /** Returns the reason to refuse a leaf, or null to admit it. */
+  /** Returns the reason to refuse a spoke, or null to admit it. */
   #fault(link: HubLink, name: string, tags: Tags): string | null {
     const { datacenter } = this.#options;
     if (tags["dc"] !== datacenter) return `this is datacenter '${datacenter}', not '${tags["dc"] ?? ""}'`;
@@ -224,7 +224,7 @@ export class HubPool implements LanPool {
 
   #linked(link: HubLink): Known | undefined {
     if (link.record === "") return undefined;
-    const known = this.#known.get((JSON.parse(link.record) as LeafRecord).name);
+    const known = this.#known.get((JSON.parse(link.record) as SpokeRecord).name);
     return known?.link?.id === link.id ? known : undefined;
   }
 
@@ -275,7 +275,7 @@ export class HubPool implements LanPool {
 
   // --------------------------------------------------------------------------------------------------------- liveness
 
-  /** Fails leaves that are silent or missed their reconnect deadline, and reaps expired members. */
+  /** Fails spokes that are silent or missed their reconnect deadline, and reaps expired members. */
   #sweep(): void {
     const { wall, reconnectTimeoutMs } = this.#options;
     const now = wall();
@@ -310,7 +310,7 @@ export class HubPool implements LanPool {
     if (this.#isStarted && dueMs < Infinity) this.#timer = timers.after(dueMs - wall(), () => this.#sweep(), true);
   }
 
-  /** Restores members from the catalog, so that leaves whose sockets were dropped have time to reconnect. */
+  /** Restores members from the catalog, so that spokes whose sockets were dropped have time to reconnect. */
   #fill(): void {
     if (this.#isFilled || !this.#isStarted) return;
     const { nodes, wall, datacenter } = this.#options;
@@ -329,7 +329,7 @@ export class HubPool implements LanPool {
     this.#arm();
   }
 
-  #view({ name, tags, versions }: LeafRecord, status: "alive" | "failed"): MemberView {
+  #view({ name, tags, versions }: SpokeRecord, status: "alive" | "failed"): MemberView {
     return { name, address: "", hub: this.#self.name, tags, versions, status, incarnation: 0 };
   }
 

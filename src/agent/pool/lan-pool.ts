@@ -1,4 +1,4 @@
-// The interface shared by the three kinds of LAN pool: gossip-pool.ts, leaf-pool.ts and hub-pool.ts.
+// The interface shared by the three kinds of LAN pool: gossip-pool.ts, spoke-pool.ts and hub-pool.ts.
 import type { MemberView } from "../../gossip/types.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";
@@ -22,7 +22,7 @@ export type LanPool = Pick<
   | "statistics"
 >;
 
-/** The path of LAN gossip calls. Leaf and hub pools receive none. */
+/** The path of LAN gossip calls. Spoke and hub pools receive none. */
 export const LAN_PATH = "/gossip/1/lan";
 
 /** Returns the `serf_lan` section of `info` for a pool without gossip. */

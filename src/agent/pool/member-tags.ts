@@ -46,7 +46,7 @@ export const DEV_BOOTSTRAPPED_TAG = "dev_founder";
 /** The tags of a server that wants no vote. */
 export const READ_REPLICA_TAGS: Tags = { nonvoter: "1", read_replica: "1" };
 
-/** The tag that carries the node address of a leaf. */
+/** The tag that carries the node address of a spoke. */
 const ADDRESS_TAG = "addr";
 
 const SERVER_ROLE = "consul";
@@ -82,7 +82,7 @@ export function memberTags(config: AgentConfig, more: Iterable<[string, string]>
     if (config.readReplica) tags.push(...Object.entries(READ_REPLICA_TAGS));
     if (config.bootstrapExpect > 0) tags.push(["expect", String(config.bootstrapExpect)]);
   }
-  // A leaf has no gossip address, but the catalog still needs one for its node.
+  // A spoke has no gossip address, but the catalog still needs one for its node.
   if (config.ports.serfLan <= 0) tags.push([ADDRESS_TAG, config.advertiseAddress]);
   if (!config.server && config.advertiseReconnectTimeoutMs > 0) {
     tags.push([RECONNECT_TIMEOUT_TAG, formatDuration(config.advertiseReconnectTimeoutMs * nsPerMs)]);

@@ -2,7 +2,7 @@
 // report an error, so the socket is closed if nothing has arrived since the last ping.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform, Socket } from "../../platform.ts";
-import { PING_TEXT, PONG_TEXT } from "./leaf-messages.ts";
+import { PING_TEXT, PONG_TEXT } from "./spoke-messages.ts";
 
 /** Options for `PingedSocket`. */
 export interface PingedSocketOptions<M> {

@@ -75,7 +75,7 @@ export interface JoinerOptions {
   /** The agent's own log, and the pool's. */
   readonly agentLog: Logger;
   readonly log: Logger;
-  /** A leaf has none. */
+  /** A spoke has none. */
   readonly pool?: JoinedPool;
   /** @throws OperationalError if the pool has stopped. */
   join(addresses: readonly string[]): Promise<JoinResult>;

@@ -210,14 +210,15 @@ test("a keyring operation reports an unreachable member unless relay-factor prov
   }
 });
 
-test("keyring listings and key rotations include leaf agents", async () => {
+test("keyring listings and key rotations include spoke agents", async () => {
   const cluster = await Cluster.start(2, { seed: 75, config: ENCRYPTED, cipherOf: () => cipher });
   try {
     const first = await cluster.untilLeader();
-    const leaf = await cluster.join("leaf");
+    const spoke = await cluster.join("spoke");
     await cluster.until(
-      () => first.running?.agent.members(false).some(({ Name, Status }) => Name === leaf.name && Status === 1) === true,
-      "the leaf is there",
+      () =>
+        first.running?.agent.members(false).some(({ Name, Status }) => Name === spoke.name && Status === 1) === true,
+      "the spoke is there",
     );
     await cluster.advance(2000);
     const local = async (): Promise<string[]> => short(await list(cluster, first, "?local-only=true"));
@@ -229,9 +230,9 @@ test("keyring listings and key rotations include leaf agents", async () => {
     ] as const)
       await done(cluster, first, method, key);
     assert.deepEqual(await local(), ["dc1: new 3; new 3 of 3"]);
-    assert.deepEqual(await stored(leaf), [NEW]);
+    assert.deepEqual(await stored(spoke), [NEW]);
     await cluster.advance(20_000);
-    assert.equal((await ask(cluster, leaf, "PUT", "/v1/kv/a", {})).text, "true");
+    assert.equal((await ask(cluster, spoke, "PUT", "/v1/kv/a", {})).text, "true");
   } finally {
     await cluster.stop();
   }
@@ -261,19 +262,19 @@ test("gossip keys are never sent unencrypted", async () => {
   });
 });
 
-test("a leaf agent refuses to change gossip keys while unencrypted calls are accepted", async () => {
+test("a spoke agent refuses to change gossip keys while unencrypted calls are accepted", async () => {
   const config = { ...ENCRYPTED, encryptVerifyIncoming: false, encryptVerifyOutgoing: false };
   const cluster = await Cluster.start(1, { seed: 77, config, cipherOf: () => cipher });
   try {
     const first = await cluster.untilLeader();
-    const leaf = await cluster.join("leaf");
-    const knows = ({ Name, Status }: { Name: string; Status: number }): boolean => Name === leaf.name && Status === 1;
-    await cluster.until(() => first.running?.agent.members(false).some(knows) === true, "the leaf is there");
+    const spoke = await cluster.join("spoke");
+    const knows = ({ Name, Status }: { Name: string; Status: number }): boolean => Name === spoke.name && Status === 1;
+    await cluster.until(() => first.running?.agent.members(false).some(knows) === true, "the spoke is there");
     const ask = { type: "ask", operation: "install", key: NEW };
     const forged = { id: "1", ask, replyTo: first.serfAddress, atMs: first.running?.agent.platform.wall() };
     await first.running?.agent.lan.pool.fire(KEYRING_EVENT, encode(forged), false);
     await cluster.advance(5000);
-    assert.deepEqual(await stored(leaf), [OLD]);
+    assert.deepEqual(await stored(spoke), [OLD]);
     assert.deepEqual(short(await list(cluster, first, "?local-only=true")), ["dc1: old 2; old 2 of 2"]);
   } finally {
     await cluster.stop();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HubPool } from "../../../src/agent/pool/hub-pool.ts";
 import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
-import { decodeHubMessage, encodeMessage, type HubMessage } from "../../../src/agent/pool/leaf-messages.ts";
+import { decodeHubMessage, encodeMessage, type HubMessage } from "../../../src/agent/pool/spoke-messages.ts";
 import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import { buildConfig } from "../../../src/config/agent-config.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
@@ -21,7 +21,7 @@ const VERSIONS = {
   delegateCurrent: 4,
 };
 const DAY_MS = 86_400_000;
-// Leaves of every version rely on these three close codes.
+// Spokes of every version rely on these three close codes.
 const REPLACED = 4001;
 const SILENT = 4002;
 const REFUSED = 4003;
@@ -127,7 +127,7 @@ function hello(name: string, n: number, more: Record<string, string> = {}): stri
 const statuses = (pool: HubPool): string[] =>
   pool.members.filter(({ name }) => name !== "object").map(({ name, status }) => `${name} ${status}`);
 
-test("a new leaf agent and the other members learn of each other, and events reach everyone", async () => {
+test("a new spoke agent and the other members learn of each other, and events reach everyone", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");
@@ -146,7 +146,7 @@ test("a new leaf agent and the other members learn of each other, and events rea
   await assert.rejects(pool.fire("x", new Uint8Array(5000), false), /exceeds the limit/);
 });
 
-test("a leaf agent whose socket closes is marked as failed unless it reconnects within the grace period", async () => {
+test("a spoke agent whose socket closes is marked as failed unless it reconnects within the grace period", async () => {
   const world = new World();
   let pool = await world.instance();
   const first = world.open("a");
@@ -172,7 +172,7 @@ test("a leaf agent whose socket closes is marked as failed unless it reconnects 
   assert.deepEqual(statuses(pool), []);
 });
 
-test("a leaf agent must keep pinging to stay alive while its hub hibernates", async () => {
+test("a spoke agent must keep pinging to stay alive while its hub hibernates", async () => {
   const world = new World();
   let pool = await world.instance();
   const a = world.open("a");
@@ -214,7 +214,7 @@ test("hub: members have 30 seconds to reconnect after the runtime drops all sock
   assert.deepEqual(world.said, ["update m1", "failed m2"]);
 });
 
-test("the hub gives a refused leaf agent the reason, and replaces a reconnecting leaf's old socket", async () => {
+test("the hub gives a refused spoke agent the reason, and replaces a reconnecting spoke's old socket", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");
@@ -243,7 +243,7 @@ test("the hub gives a refused leaf agent the reason, and replaces a reconnecting
   assert.deepEqual(statuses(pool), ["m1 alive"]);
 });
 
-test("a leaf agent can leave, and force-leave -prune removes a failed leaf agent", async () => {
+test("a spoke agent can leave, and force-leave -prune removes a failed spoke agent", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");
@@ -265,7 +265,7 @@ test("a leaf agent can leave, and force-leave -prune removes a failed leaf agent
   assert.deepEqual(last?.type === "member" && [last.event, last.member.name], ["reap", "m2"]);
 });
 
-test("a leaf agent from before 0.7.0 is refused", async () => {
+test("a spoke agent from before 0.7.0 is refused", async () => {
   const world = new World();
   const pool = await world.instance();
   const link = world.open("a");

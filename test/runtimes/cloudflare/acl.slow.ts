@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
 import { eventuallyWorks, HUNG_MS } from "../../support/eventually.ts";
 import { ACL_ON, AclWorker, readKeys, SECRET } from "./acl-worker.ts";
-import { Leaf } from "./leaf-process.ts";
+import { Spoke } from "./spoke-process.ts";
 import { bundle, HARNESS } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
@@ -124,12 +124,12 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
     await acl.manage("/v1/kv/a", 1);
     const { secret } = await acl.token(readKeys("a"));
     const config = { acl: { enabled: true, default_policy: "deny" } };
-    const leaf = await Leaf.make({ hub: acl.worker.base, token, node: "leaf", dc: "dc1", config });
-    t.after(() => leaf.dispose());
-    await leaf.start();
-    assert.equal(await leaf.text(`/v1/kv/a?raw&token=${secret}`), "1");
-    assert.match(await leaf.text("/v1/kv/a"), /Permission denied/);
-    assert.match(await leaf.text(`/v1/kv/a?token=${token}`), /ACL not found/);
+    const spoke = await Spoke.make({ hub: acl.worker.base, token, node: "spoke", dc: "dc1", config });
+    t.after(() => spoke.dispose());
+    await spoke.start();
+    assert.equal(await spoke.text(`/v1/kv/a?raw&token=${secret}`), "1");
+    assert.match(await spoke.text("/v1/kv/a"), /Permission denied/);
+    assert.match(await spoke.text(`/v1/kv/a?token=${token}`), /ACL not found/);
   });
 
   test("a Worker with ACLs denies anonymous clients access to a remote datacenter without ACLs", async (t) => {

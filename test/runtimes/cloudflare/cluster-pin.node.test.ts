@@ -1,8 +1,8 @@
-// The cluster pin on every way through a Worker: the object, held queries, streams, shared reads, replicas and leaves.
+// The cluster pin on every way through a Worker: the object, held queries, streams, shared reads, replicas and spokes.
 // Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Leaf } from "./leaf-process.ts";
+import { Spoke } from "./spoke-process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
@@ -40,9 +40,9 @@ test("a client that has pinned a Worker's cluster still reaches its other datace
   assert.deepEqual(await ask(`/v1/kv/a?dc=dc2&proconsul-cluster=${id}`, "PUT"), [200, null]);
 });
 
-test("a leaf has the cluster ID of its hub", async (t) => {
-  const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "dc1", hub: worker.base });
-  t.after(() => leaf.dispose());
-  await leaf.start();
-  assert.deepEqual(await leaf.json(`/v1/kv/a?keys&proconsul-cluster=${id}`), ["a"]);
+test("a spoke has the cluster ID of its hub", async (t) => {
+  const spoke = await Spoke.make({ token: TOKEN, node: "m1", dc: "dc1", hub: worker.base });
+  t.after(() => spoke.dispose());
+  await spoke.start();
+  assert.deepEqual(await spoke.json(`/v1/kv/a?keys&proconsul-cluster=${id}`), ["a"]);
 });

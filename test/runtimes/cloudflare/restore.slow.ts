@@ -10,7 +10,7 @@ import { FrameWriter } from "../../../src/codec/snapshot-frame.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
 import { eventuallyWorks } from "../../support/eventually.ts";
 import { fileOf, noise, stateOf, storeOfKeys } from "../../support/snapshot-files.ts";
-import { Leaf } from "./leaf-process.ts";
+import { Spoke } from "./spoke-process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const random = noise();
@@ -80,11 +80,11 @@ test("a Worker survives failed restores, and keeps the restored data through a r
 test("a client agent forwards a restore to its Worker, and refuses an oversized snapshot with advice", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
   t.after(() => worker.stop());
-  const leaf = await Leaf.make({ hub: worker.base, node: "m1", dc: "dc1" });
-  t.after(() => leaf.dispose());
-  await leaf.start();
-  await eventuallyWorks("it has joined", async () => (await leaf.put("/v1/kv/old", "value")).ok);
-  const agent = { fetch: (path: string, init?: RequestInit) => fetch(leaf.base + path, init) };
+  const spoke = await Spoke.make({ hub: worker.base, node: "m1", dc: "dc1" });
+  t.after(() => spoke.dispose());
+  await spoke.start();
+  await eventuallyWorks("it has joined", async () => (await spoke.put("/v1/kv/old", "value")).ok);
+  const agent = { fetch: (path: string, init?: RequestInit) => fetch(spoke.base + path, init) };
   const large = fileOf(stateOf(storeOfKeys(70, () => new Uint8Array(500_000))));
   assert.match(await restore(agent, large), /^413 .*send it to that datacenter directly/);
   assert.equal(await restore(agent, file), "200");

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { Leaf } from "../../runtimes/cloudflare/leaf-process.ts";
+import { Spoke } from "../../runtimes/cloudflare/spoke-process.ts";
 import { bundle, LocalWorker, type LocalWorkerOptions } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventuallyWorks } from "../../support/eventually.ts";
 import { GroupProcesses } from "../clusters/group.ts";
@@ -55,41 +55,44 @@ for (const [what, isReleased] of [
 ] as const)
   test(`${what}: catalog, keys, events, failure, rejoin and leave all work`, async (t) => {
     const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker() });
-    const leaf = await Leaf.make({
+    const spoke = await Spoke.make({
       hub: worker.base,
       node: "m1",
       dc: "dc1",
       config: { services: [{ name: "web", port: 8080, check: { ttl: "1h", status: "passing" } }] },
       ...(isReleased ? { program: [process.execPath, releasedTool()] } : {}),
     });
-    t.after(() => leaf.dispose());
-    await leaf.start();
+    t.after(() => spoke.dispose());
+    await spoke.start();
     const statuses = (): Promise<{ CheckID: string; Status: string }[]> => worker.json("/v1/health/node/m1");
     const isThere = async (status: string): Promise<boolean> =>
       (await statuses()).some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === status);
     await eventuallyWorks("its service is in the catalog", async () => {
       return (await worker.json<unknown[]>("/v1/health/service/web?passing")).length === 1;
     });
-    const members = await leaf.json<{ Name: string }[]>("/v1/agent/members");
+    const members = await spoke.json<{ Name: string }[]>("/v1/agent/members");
     assert.deepEqual(members.map(({ Name }) => Name).sort(), ["dc1-object", "m1"]);
 
-    assert.equal(await (await leaf.put("/v1/kv/color", "blue")).text(), "true");
+    assert.equal(await (await spoke.put("/v1/kv/color", "blue")).text(), "true");
     assert.equal(await worker.text("/v1/kv/color?raw"), "blue");
-    const [{ ModifyIndex }] = await leaf.json<[{ ModifyIndex: number }]>("/v1/kv/color");
-    const news = leaf.text(`/v1/kv/color?raw&index=${ModifyIndex}&wait=60s`);
+    const [{ ModifyIndex }] = await spoke.json<[{ ModifyIndex: number }]>("/v1/kv/color");
+    const news = spoke.text(`/v1/kv/color?raw&index=${ModifyIndex}&wait=60s`);
     await worker.put("/v1/kv/color", "red");
     assert.equal(await news, "red");
     await worker.put("/v1/event/fire/deploy", "now");
-    await eventuallyWorks("the event came", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1);
-    await leaf.put("/v1/event/fire/other");
-    await eventuallyWorks("its own came back", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 2);
+    await eventuallyWorks("the event came", async () => (await spoke.json<unknown[]>("/v1/event/list")).length === 1);
+    await spoke.put("/v1/event/fire/other");
+    await eventuallyWorks(
+      "its own came back",
+      async () => (await spoke.json<unknown[]>("/v1/event/list")).length === 2,
+    );
 
-    await leaf.end();
+    await spoke.end();
     await eventuallyWorks("it has failed", () => isThere("critical"));
-    await leaf.start();
+    await spoke.start();
     await eventuallyWorks("it is back", () => isThere("passing"));
-    assert.equal((await leaf.put("/v1/agent/leave")).status, 200);
-    assert.equal(await leaf.end(null), 0);
+    assert.equal((await spoke.put("/v1/agent/leave")).status, 200);
+    assert.equal(await spoke.end(null), 0);
     await eventuallyWorks(
       "it is out of the catalog",
       async () => (await worker.text("/v1/catalog/node/m1")).trim() === "null",

@@ -19,7 +19,7 @@ interface Target extends Omit<ServerProbe, "Ports"> {
   gossip?: string | undefined;
 }
 
-/** Null without gossip: a hub and its leaves have no ports. */
+/** Null without gossip: a hub and its spokes have no ports. */
 export async function reachOf(agent: Agent): Promise<Reach | null> {
   if (agent.lan.gossip === null) return null;
   const { server } = agent.role;

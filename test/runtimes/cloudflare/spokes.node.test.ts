@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentMember, HealthCheck } from "../../../src/client/types.ts";
 import { eventuallyWorks } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { Leaf, type LeafOptions } from "./leaf-process.ts";
+import { Spoke, type SpokeOptions } from "./spoke-process.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
@@ -36,10 +36,10 @@ async function startWorker(t: TestContext, { datacenters = "first,edge", ...at }
   return worker;
 }
 
-async function makeLeaf(t: TestContext, options: Partial<LeafOptions> & { hub: string }): Promise<Leaf> {
-  const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "edge", ...options });
-  t.after(() => leaf.dispose());
-  return leaf;
+async function makeSpoke(t: TestContext, options: Partial<SpokeOptions> & { hub: string }): Promise<Spoke> {
+  const spoke = await Spoke.make({ token: TOKEN, node: "m1", dc: "edge", ...options });
+  t.after(() => spoke.dispose());
+  return spoke;
 }
 
 const ask = <T>(worker: LocalWorker, path: string): Promise<T> =>
@@ -55,7 +55,7 @@ async function statusOf(worker: LocalWorker, node: string): Promise<string | und
   return checks.find(({ CheckID }) => CheckID === "serfHealth")?.Status;
 }
 
-async function memberOf(at: Pick<Leaf, "json">, node: string): Promise<number | undefined> {
+async function memberOf(at: Pick<Spoke, "json">, node: string): Promise<number | undefined> {
   return (await at.json<AgentMember[]>("/v1/agent/members")).find(({ Name }) => Name === node)?.Status;
 }
 
@@ -63,8 +63,8 @@ for (const runtime of ["node", "bun", "deno"] as const)
   test(`an agent on ${runtime} works as a client agent of a Worker datacenter`, async (t) => {
     const worker = await startWorker(t);
     const service = { name: "web", port: 8080, address: "10.1.2.3", check: { ttl: "1h", status: "passing" } };
-    const leaf = await makeLeaf(t, { hub: worker.base, runtime, config: { services: [service] } });
-    await leaf.start();
+    const spoke = await makeSpoke(t, { hub: worker.base, runtime, config: { services: [service] } });
+    await spoke.start();
 
     await eventuallyWorks("its service is in the catalog", async () => {
       const [entry] = await ask<{ Node: { Node: string }; Service: { Port: number } }[]>(
@@ -82,30 +82,30 @@ for (const runtime of ["node", "bun", "deno"] as const)
         ["m1", ALIVE, "127.0.0.1", "node"],
       ],
     );
-    const own = await leaf.json<AgentMember[]>("/v1/agent/members");
+    const own = await spoke.json<AgentMember[]>("/v1/agent/members");
     assert.deepEqual(own.map(({ Name }) => Name).sort(), ["edge-object", "m1"]);
 
-    assert.equal(await (await leaf.put("/v1/kv/color", "blue")).text(), "true");
-    assert.equal(await leaf.text("/v1/kv/color?raw"), "blue");
+    assert.equal(await (await spoke.put("/v1/kv/color", "blue")).text(), "true");
+    assert.equal(await spoke.text("/v1/kv/color?raw"), "blue");
     assert.equal(await worker.text("/v1/kv/color?raw&dc=edge", { headers: HEADERS }), "blue");
     const resolver = new Resolver();
-    resolver.setServers([`127.0.0.1:${leaf.dnsPort}`]);
+    resolver.setServers([`127.0.0.1:${spoke.dnsPort}`]);
     assert.deepEqual(await resolver.resolve4("web.service.edge.consul"), ["10.1.2.3"]);
     assert.deepEqual(await resolver.resolve4("m1.node.consul"), ["127.0.0.1"]);
 
-    await leaf.put("/v1/event/fire/deploy", "now");
+    await spoke.put("/v1/event/fire/deploy", "now");
     await eventuallyWorks(
       "its event came back",
-      async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1,
+      async () => (await spoke.json<unknown[]>("/v1/event/list")).length === 1,
     );
     await worker.fetch("/v1/event/fire/other?dc=edge", { method: "PUT", headers: HEADERS });
     await eventuallyWorks(
       "the other one came",
-      async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 2,
+      async () => (await spoke.json<unknown[]>("/v1/event/list")).length === 2,
     );
 
-    assert.equal((await leaf.put("/v1/agent/leave")).status, 200);
-    assert.equal(await leaf.end(null), 0);
+    assert.equal((await spoke.put("/v1/agent/leave")).status, 200);
+    assert.equal(await spoke.end(null), 0);
     await eventuallyWorks("it is out of the catalog", async () => {
       return (await ask<unknown>(worker, "/v1/catalog/node/m1")) === null;
     });
@@ -113,19 +113,19 @@ for (const runtime of ["node", "bun", "deno"] as const)
 
 test("Worker: a client agent turns critical when killed, recovers on restart, and disappears when removed", async (t) => {
   const worker = await startWorker(t);
-  const leaf = await makeLeaf(t, { hub: worker.base });
-  const other = await makeLeaf(t, { hub: worker.base, node: "m2" });
-  await leaf.start();
+  const spoke = await makeSpoke(t, { hub: worker.base });
+  const other = await makeSpoke(t, { hub: worker.base, node: "m2" });
+  await spoke.start();
   await other.start();
-  await eventuallyWorks("they know each other", async () => (await memberOf(leaf, "m2")) === ALIVE);
-  await leaf.end();
+  await eventuallyWorks("they know each other", async () => (await memberOf(spoke, "m2")) === ALIVE);
+  await spoke.end();
   await eventuallyWorks("it has failed", async () => (await statusOf(worker, "m1")) === "critical");
   assert.equal(await memberOf(other, "m1"), FAILED);
-  await leaf.start();
+  await spoke.start();
   await eventuallyWorks("it is back", async () => (await statusOf(worker, "m1")) === "passing");
   await eventuallyWorks("the other knows", async () => (await memberOf(other, "m1")) === ALIVE);
 
-  await leaf.end();
+  await spoke.end();
   await eventuallyWorks("it has failed again", async () => (await memberOf(other, "m1")) === FAILED);
   // The object still knows its failed members after an eviction.
   await evict(worker);
@@ -141,17 +141,20 @@ test("Worker: a client agent turns critical when killed, recovers on restart, an
 
 test("client agents reconnect to a reset Durable Object before they are marked as failed", async (t) => {
   const worker = await startWorker(t);
-  const leaf = await makeLeaf(t, { hub: worker.base });
-  await leaf.start();
+  const spoke = await makeSpoke(t, { hub: worker.base });
+  await spoke.start();
   await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const { ModifyIndex } = (await ask<HealthCheck[]>(worker, "/v1/health/node/m1"))[0] as HealthCheck;
   for (let round = 0; round < 3; round += 1) {
-    const count = leaf.log.split("lost the connection to the Worker").length;
+    const count = spoke.log.split("lost the connection to the Worker").length;
     await evict(worker);
-    await eventuallyWorks("it is lost", async () => leaf.log.split("lost the connection to the Worker").length > count);
-    assert.equal(await (await leaf.put(`/v1/kv/round-${round}`, "x")).text(), "true");
+    await eventuallyWorks(
+      "it is lost",
+      async () => spoke.log.split("lost the connection to the Worker").length > count,
+    );
+    assert.equal(await (await spoke.put(`/v1/kv/round-${round}`, "x")).text(), "true");
     // Requests that need the connection work again.
-    await eventuallyWorks("it is back", async () => (await leaf.put("/v1/event/fire/again")).ok);
+    await eventuallyWorks("it is back", async () => (await spoke.put("/v1/event/fire/again")).ok);
     assert.equal(await statusOf(worker, "m1"), "passing");
   }
   const after = (await ask<HealthCheck[]>(worker, "/v1/health/node/m1"))[0] as HealthCheck;
@@ -161,20 +164,20 @@ test("client agents reconnect to a reset Durable Object before they are marked a
 test("a Durable Object sleeps despite its agents' connections and pings, and still delivers later changes", async (t) => {
   // Use one datacenter, because federated objects keep each other awake.
   const worker = await startWorker(t, { datacenters: "edge" });
-  const leaf = await makeLeaf(t, { hub: worker.base });
-  await leaf.start();
+  const spoke = await makeSpoke(t, { hub: worker.base });
+  await spoke.start();
   await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const alarms = (): Promise<{ rung: number }> => ask(worker, "/test/alarm");
-  // Let the leaf finish its start-up traffic.
+  // Let the spoke finish its start-up traffic.
   await sleep(5000);
   const { rung } = await alarms();
-  // Long enough for the leaf to send pings.
+  // Long enough for the spoke to send pings.
   await worker.sleepThrough({ name: "edge", ms: 25_000, headers: HEADERS });
-  assert.equal(await leaf.text("/v1/kv/x?raw"), "");
+  assert.equal(await spoke.text("/v1/kv/x?raw"), "");
   assert.equal((await alarms()).rung, rung);
   await worker.fetch("/v1/event/fire/deploy?dc=edge", { method: "PUT", headers: HEADERS });
-  await eventuallyWorks("the event came", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1);
-  assert.equal(leaf.log.includes("lost the connection"), false);
+  await eventuallyWorks("the event came", async () => (await spoke.json<unknown[]>("/v1/event/list")).length === 1);
+  assert.equal(spoke.log.includes("lost the connection"), false);
 });
 
 test("client agents and their services reappear after a Worker restarts", async (t) => {
@@ -182,32 +185,32 @@ test("client agents and their services reappear after a Worker restarts", async 
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const [port] = (await freePorts(1)) as [number];
   const first = await startWorker(t, { dir, port });
-  const leaf = await makeLeaf(t, { hub: first.base, config: { services: [{ name: "web", port: 80 }] } });
-  await leaf.start();
+  const spoke = await makeSpoke(t, { hub: first.base, config: { services: [{ name: "web", port: 80 }] } });
+  await spoke.start();
   const isThere = async (worker: LocalWorker): Promise<boolean> =>
     (await ask<unknown[]>(worker, "/v1/health/service/web?passing")).length === 1;
   await eventuallyWorks("its service is there", () => isThere(first));
   await first.stop();
-  await eventuallyWorks("it is lost", () => Promise.resolve(leaf.log.includes("lost the connection to the Worker")));
+  await eventuallyWorks("it is lost", () => Promise.resolve(spoke.log.includes("lost the connection to the Worker")));
   const second = await startWorker(t, { dir, port });
   await eventuallyWorks(
     "what needs the connection works again",
-    async () => (await leaf.put("/v1/event/fire/again")).ok,
+    async () => (await spoke.put("/v1/event/fire/again")).ok,
   );
   assert.equal(await statusOf(second, "m1"), "passing");
   assert.equal(await isThere(second), true);
-  assert.equal(await (await leaf.put("/v1/kv/a", "b")).text(), "true");
+  assert.equal(await (await spoke.put("/v1/kv/a", "b")).text(), "true");
 });
 
 test("a failed join to a Worker reports the cause, such as a wrong token or duplicate name", async (t) => {
   const worker = await startWorker(t);
-  const refused = async (options: Partial<LeafOptions>, why: RegExp): Promise<void> => {
-    const leaf = await makeLeaf(t, { hub: worker.base, node: "m9", ...options });
-    leaf.launch();
-    await eventuallyWorks(`${why} is said`, () => Promise.resolve(why.test(leaf.log))).catch((error: unknown) => {
-      throw new Error(`${(error as Error).message}\n${leaf.log}`);
+  const refused = async (options: Partial<SpokeOptions>, why: RegExp): Promise<void> => {
+    const spoke = await makeSpoke(t, { hub: worker.base, node: "m9", ...options });
+    spoke.launch();
+    await eventuallyWorks(`${why} is said`, () => Promise.resolve(why.test(spoke.log))).catch((error: unknown) => {
+      throw new Error(`${(error as Error).message}\n${spoke.log}`);
     });
-    await leaf.end();
+    await spoke.end();
   };
   await refused(
     { token: "not-the-token-of-it" },
@@ -216,8 +219,8 @@ test("a failed join to a Worker reports the cause, such as a wrong token or dupl
   await refused({ dc: "elsewhere" }, /datacenter 'elsewhere' not found .*-datacenter to the Worker's datacenter/);
   await refused({ hub: "http://127.0.0.1:1" }, /Failed to join http:\/\/127.0.0.1:1: .*(ECONNREFUSED|bad port)/);
   await refused({ hub: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
-  const leaf = await makeLeaf(t, { hub: worker.base });
-  await leaf.start();
+  const spoke = await makeSpoke(t, { hub: worker.base });
+  await spoke.start();
   await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   await refused({ node: "m1" }, /another agent is already named 'm1'/);
   assert.equal(await statusOf(worker, "m1"), "passing");

@@ -1,9 +1,9 @@
-// When a leaf calls its hub and when it stops, on virtual time.
+// When a spoke calls its hub and when it stops, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
-import { encodeMessage } from "../../../src/agent/pool/leaf-messages.ts";
-import { LeafPool } from "../../../src/agent/pool/leaf-pool.ts";
+import { encodeMessage } from "../../../src/agent/pool/spoke-messages.ts";
+import { SpokePool } from "../../../src/agent/pool/spoke-pool.ts";
 import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import type { SocketListener } from "../../../src/platform.ts";
 import type { PeerClient } from "../../../src/rpc/peer-calls.ts";
@@ -12,14 +12,14 @@ import { VirtualTime } from "../local/local-fixture.ts";
 
 const HUB = "https://edge.example";
 
-/** A leaf whose hub accepts it, with a count of its calls. */
+/** A spoke whose hub accepts it, with a count of its calls. */
 class Setting {
   readonly time = new VirtualTime();
   calls = 0;
   /** How long the hub takes to answer a call. */
   slownessMs = 0;
   readonly sockets: SocketListener[] = [];
-  readonly pool: LeafPool;
+  readonly pool: SpokePool;
 
   constructor() {
     const { timers } = this.time;
@@ -29,7 +29,7 @@ class Setting {
       return new Uint8Array(0);
     };
     const retryJoin = { addresses: [HUB], intervalMs: 1000, attemptsMax: 0 };
-    this.pool = new LeafPool({
+    this.pool = new SpokePool({
       ...poolSettings(testConfig({}), "lan"),
       hub: HUB,
       token: "",
@@ -55,7 +55,7 @@ class Setting {
   }
 }
 
-test("a leaf agent reconnects to a lost hub, unless it was stopped", async () => {
+test("a spoke agent reconnects to a lost hub, unless it was stopped", async () => {
   for (const when of ["while it is in", "before it tries again", "while it tries again"]) {
     const setting = new Setting();
     const { pool, time } = setting;
@@ -79,7 +79,7 @@ test("a leaf agent reconnects to a lost hub, unless it was stopped", async () =>
   }
 });
 
-test("a leaf agent does not attach to a Worker from before 0.7.0", async () => {
+test("a spoke agent does not attach to a Worker from before 0.7.0", async () => {
   const { pool, time, sockets } = new Setting();
   await pool.start();
   await time.advance(0);

@@ -8,7 +8,7 @@ import { freePorts } from "../../support/ports.ts";
 import { childEnvironment, type RuntimeName, toolCommand } from "../../system/conformance/agent-process.ts";
 
 /** How to start the agent. */
-export interface LeafOptions {
+export interface SpokeOptions {
   /** The Worker's address. */
   hub: string;
   token?: string;
@@ -21,7 +21,7 @@ export interface LeafOptions {
 }
 
 /** One node, across restarts of its process. */
-export class Leaf {
+export class Spoke {
   readonly base: string;
   readonly dnsPort: number;
   readonly #dir: string;
@@ -36,8 +36,8 @@ export class Leaf {
     this.dnsPort = dns;
   }
 
-  static async make({ hub, token, node, dc, runtime = "node", program, config = {} }: LeafOptions): Promise<Leaf> {
-    const dir = mkdtempSync(join(tmpdir(), "proconsul-leaf-"));
+  static async make({ hub, token, node, dc, runtime = "node", program, config = {} }: SpokeOptions): Promise<Spoke> {
+    const dir = mkdtempSync(join(tmpdir(), "proconsul-spoke-"));
     const [http, dns] = (await freePorts(2)) as [number, number];
     const file = join(dir, "agent.json");
     const shown = token === undefined ? {} : { gateway_token: token };
@@ -55,7 +55,7 @@ export class Leaf {
       `-dns-port=${dns}`,
       "-grpc-port=-1",
     ];
-    return new Leaf(dir, words, [http, dns]);
+    return new Spoke(dir, words, [http, dns]);
   }
 
   get log(): string {

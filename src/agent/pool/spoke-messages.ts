@@ -1,5 +1,5 @@
-// The WebSocket messages between a leaf (leaf-pool.ts) and its hub (hub-pool.ts), sent as JSON in text frames. A
-// leaf cannot be called, so its hub represents it in the datacenter. Leaves also send a plain `ping`, which the
+// The WebSocket messages between a spoke (spoke-pool.ts) and its hub (hub-pool.ts), sent as JSON in text frames. A
+// spoke cannot be called, so its hub represents it in the datacenter. Spokes also send a plain `ping`, which the
 // hub's platform answers with `pong` even during hibernation.
 import type { MemberEventKind, MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
@@ -16,36 +16,36 @@ import {
   string,
 } from "../../util/decode-json.ts";
 
-/** Where a leaf opens its WebSocket. */
-export const LEAF_PATH = "/rpc/1/leaf";
+/** Where a spoke opens its WebSocket. */
+export const SPOKE_PATH = "/rpc/1/leaf";
 /** The keepalive frame. It does not wake the hub. */
 export const PING_TEXT = "ping";
 /** The reply to `PING_TEXT`. */
 export const PONG_TEXT = "pong";
 
-/** How a leaf describes itself. */
-export interface LeafRecord {
+/** How a spoke describes itself. */
+export interface SpokeRecord {
   readonly name: string;
   readonly tags: Tags;
   readonly versions: Versions;
 }
 
-/** A message from a leaf. `ref` is echoed in `done`. */
-export type LeafMessage =
-  | ({ type: "hello" } & LeafRecord)
+/** A message from a spoke. `ref` is echoed in `done`. */
+export type SpokeMessage =
+  | ({ type: "hello" } & SpokeRecord)
   | { type: "leave" }
   | { type: "event"; ref: number; name: string; payload: Uint8Array; coalesce: boolean }
   | { type: "force-leave"; ref: number; name: string; prune: boolean };
 
 /** A message from a hub. */
 export type HubMessage =
-  /** The leaf was admitted. Lists all members, including the leaf. */
+  /** The spoke was admitted. Lists all members, including the spoke. */
   | { type: "welcome"; members: readonly MemberView[] }
   | { type: "member"; event: MemberEventKind; member: MemberView }
   | { type: "event"; time: number; name: string; payload: Uint8Array; coalesce: boolean }
   /** `why` is the error, or "" on success. */
   | { type: "done"; ref: number; found: boolean; why: string }
-  /** The leaf was not admitted or sent an invalid message. The socket closes next. */
+  /** The spoke was not admitted or sent an invalid message. The socket closes next. */
   | { type: "refused"; why: string }
   | { type: "left" };
 
@@ -53,12 +53,12 @@ export type HubMessage =
 export const CLOSED = { left: 4000, replaced: 4001, silent: 4002, refused: 4003 } as const;
 
 /** Encodes a message as JSON, with bytes in base64. */
-export function encodeMessage(message: LeafMessage | HubMessage): string {
+export function encodeMessage(message: SpokeMessage | HubMessage): string {
   return JSON.stringify(message, (_key, value: unknown) => (value instanceof Uint8Array ? encodeBase64(value) : value));
 }
 
-/** Decodes a leaf's message. Returns null if it is invalid. */
-export const decodeLeafMessage = (text: string): LeafMessage | null => read(leafForms, text) as LeafMessage | null;
+/** Decodes a spoke's message. Returns null if it is invalid. */
+export const decodeSpokeMessage = (text: string): SpokeMessage | null => read(spokeForms, text) as SpokeMessage | null;
 
 /** Decodes a hub's message. Returns null if it is invalid. */
 export const decodeHubMessage = (text: string): HubMessage | null => read(hubForms, text) as HubMessage | null;
@@ -92,7 +92,7 @@ const memberFields = object({
 /** The `hub` field is ignored, since the sender is the only hub. */
 const member: Decoder<MemberView> = (value, path) => ({ ...memberFields(value, path), hub: null });
 
-const leafForms: Forms = {
+const spokeForms: Forms = {
   hello: object({ name: string, tags: map(string), versions }),
   leave: object({}),
   event: object({ ref: int, name: string, payload: bytes, coalesce: bool }),

@@ -1,5 +1,5 @@
 // The pool of a client agent that joins by URL (`retry_join = ["https://…"]`). It keeps a WebSocket open to that
-// hub, which proves that the leaf is alive and delivers member updates and events. A leaf receives no calls.
+// hub, which proves that the spoke is alive and delivers member updates and events. A spoke receives no calls.
 import type { RetryJoin } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
@@ -16,9 +16,9 @@ import {
   CLOSED,
   decodeHubMessage,
   encodeMessage,
-  LEAF_PATH,
-  type LeafMessage,
-} from "./leaf-messages.ts";
+  SPOKE_PATH,
+  type SpokeMessage,
+} from "./spoke-messages.ts";
 import { PingedSocket } from "./pinged-socket.ts";
 import { hasOlderTags, olderMessage } from "./older-agents.ts";
 import { isServer } from "./member-tags.ts";
@@ -27,8 +27,8 @@ import { Joiner, type JoinResult } from "./retry-join.ts";
 import { EVENT_WORDS } from "./event-words.ts";
 import type { PoolListener, PoolOptions } from "./gossip-pool.ts";
 
-/** Dependencies of `LeafPool`. */
-export interface LeafPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers" | "logs" | "module"> {
+/** Dependencies of `SpokePool`. */
+export interface SpokePoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers" | "logs" | "module"> {
   /** `https://host[:port]`. */
   readonly hubUrl: string;
   readonly token: string;
@@ -54,9 +54,9 @@ interface Waiter {
   readonly timer: Timer;
 }
 
-/** The pool of a leaf. */
-export class LeafPool implements LanPool {
-  readonly #options: LeafPoolOptions;
+/** The pool of a spoke. */
+export class SpokePool implements LanPool {
+  readonly #options: SpokePoolOptions;
   readonly #log: Logger;
   readonly #random: Random;
   readonly #joiner: Joiner;
@@ -75,7 +75,7 @@ export class LeafPool implements LanPool {
   #lastRef = 0;
   #eventTime = 0;
 
-  constructor(options: LeafPoolOptions) {
+  constructor(options: SpokePoolOptions) {
     this.#options = options;
     const { gossip, timers, logs, module, platform } = options;
     const { name, tags, versions } = gossip;
@@ -199,7 +199,7 @@ export class LeafPool implements LanPool {
         this.#entering = null;
         resolve(why);
       };
-      const url = `${hubUrl.replace(/^http/, "ws")}${LEAF_PATH}?dc=${encodeURIComponent(datacenter)}`;
+      const url = `${hubUrl.replace(/^http/, "ws")}${SPOKE_PATH}?dc=${encodeURIComponent(datacenter)}`;
       this.#link = new PingedSocket({
         open,
         url,
@@ -311,7 +311,7 @@ export class LeafPool implements LanPool {
     this.#options.listener.member(event, member);
   }
 
-  #ask(message: (ref: number) => LeafMessage): Promise<boolean> {
+  #ask(message: (ref: number) => SpokeMessage): Promise<boolean> {
     const { timers, hubUrl } = this.#options;
     const link = this.#link;
     if (link === null || !this.#isAttached)

@@ -1,7 +1,7 @@
-// The sockets of leaves: client agents on machines that belong to this datacenter. Each holds a WebSocket open to show
+// The sockets of spokes: client agents on machines that belong to this datacenter. Each holds a WebSocket open to show
 // that it is alive (src/agent/pool/hub-pool.ts). Its member record is stored in the socket's attachment, and
 // Cloudflare answers its pings.
-import { CLOSED, LEAF_PATH } from "../../../src/agent/pool/leaf-messages.ts";
+import { CLOSED, SPOKE_PATH } from "../../../src/agent/pool/spoke-messages.ts";
 import type { Hub, HubLink } from "../../../src/platform.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { attach, attachmentOf, hangUp, type ObjectSockets, type SocketPurpose } from "./sockets.ts";
@@ -16,10 +16,10 @@ interface Attachment {
   readonly sinceMs: number;
 }
 
-/** Handles the sockets of leaves. */
-export const leaves: SocketPurpose = {
+/** Handles the sockets of spokes. */
+export const spokes: SocketPurpose = {
   name: NAME,
-  serves: (path) => path === LEAF_PATH,
+  serves: (path) => path === SPOKE_PATH,
   admit: () => ({ attachment: { id: crypto.randomUUID(), record: "", sinceMs: Date.now() } satisfies Attachment }),
   message(socket, data, { running, sockets }) {
     if (typeof data === "string") running.agent.lan.hub?.message(linkOf(socket, sockets), data);

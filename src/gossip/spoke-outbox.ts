@@ -1,17 +1,17 @@
-// A hub's pending updates for a leaf. A leaf cannot be called, so it gets updates in the replies to its own calls.
+// A hub's pending updates for a spoke. A spoke cannot be called, so it gets updates in the replies to its own calls.
 // A reply can be lost, so each call acknowledges the last reply received.
 import type { Update } from "./types.ts";
 import { keyOf, kindOf, type QueuedUpdate } from "./update-queue.ts";
 
 const slotOf = ({ update }: QueuedUpdate): string => `${kindOf(update)} ${keyOf(update)}`;
 
-/** Updates for one leaf, resent until it acknowledges them. */
+/** Updates for one spoke, resent until it acknowledges them. */
 export class Outbox {
   readonly #waiting = new Map<string, QueuedUpdate>();
   #sent: readonly QueuedUpdate[] = [];
   #sequence = 0;
   readonly #depth: number;
-  /** The last contact with the leaf. */
+  /** The last contact with the spoke. */
   heardMs = 0;
 
   /** @param depth the capacity. On overflow the oldest update is dropped, and push-pull repairs the loss. */
