@@ -1,4 +1,4 @@
-// The version of this build, and the levels that it supports.
+// The version of this build, and the format versions that it supports.
 import { OperationalError } from "./types/error.ts";
 
 /** Defined by the bundlers (scripts/build-commit.ts), and in a clone by agent.ts. */
@@ -13,44 +13,46 @@ export const BUILD: string = COMMIT === "" ? VERSION : `${VERSION}+${COMMIT}`;
 /** The Consul version whose interfaces this build implements. Reported to clients as Consul's version. */
 export const CONSUL_VERSION = "1.22.0";
 
-/** The range of levels that a build supports. */
-export interface Levels {
+/** The range of format versions that a build supports. */
+export interface FormatRange {
   min: number;
   max: number;
 }
 
 /**
- * The levels that this build reads. A level defines the content of log entries and snapshots
+ * The format versions that this build reads. A format version defines the content of log entries and snapshots
  * (docs/operating/upgrading.md). Only tests write to this object.
  */
-export const LEVELS: Levels = { min: 1, max: 6 };
+export const FORMAT_VERSIONS: FormatRange = { min: 1, max: 6 };
 
-/** Every supported release reads this level, so a leader moves its group there before it serves. */
-export const FLOOR_LEVEL = 5;
+/** Every supported release reads this format version, so a leader moves its group there before it serves. */
+export const FLOOR_FORMAT = 5;
 
-/** From this level, the facts of `state/before-level-4.ts` have records of their own. */
-export const RECORDS_LEVEL = 4;
+/** From this format version, the facts of `state/before-format-4.ts` have records of their own. */
+export const RECORDS_FORMAT = 4;
 
-/** From this level, keys can expire and be incremented. */
-export const EXPIRY_LEVEL = 4;
+/** From this format version, keys can expire and be incremented. */
+export const EXPIRY_FORMAT = 4;
 
-/** From this level, a write with an idempotency key happens once. */
-export const IDEMPOTENCY_LEVEL = 5;
+/** From this format version, a write with an idempotency key happens once. */
+export const IDEMPOTENCY_FORMAT = 5;
 
-/** From this level, a session can outlive its node. */
-export const OUTLIVING_LEVEL = 5;
+/** From this format version, a session can outlive its node. */
+export const OUTLIVING_FORMAT = 5;
 
-/** From this level, a session can have a strict TTL. */
-export const STRICT_TTL_LEVEL = 6;
+/** From this format version, a session can have a strict TTL. */
+export const STRICT_TTL_FORMAT = 6;
 
-/** From this level, the history stores a large value once. Servers fetch each other's files. */
-export const STORED_ONCE_LEVEL = 6;
+/** From this format version, the history stores a large value once. Servers fetch each other's files. */
+export const STORED_ONCE_FORMAT = 6;
 
-/** From this level, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here. */
-export const CLUSTER_ID_LEVEL = 6;
+/**
+ * From this format version, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here.
+ */
+export const CLUSTER_ID_FORMAT = 6;
 
-/** Formats `LEVELS` for display and for tags. */
-export const levelsText = (): string => `${LEVELS.min}-${LEVELS.max}`;
+/** Formats `FORMAT_VERSIONS` for display and for tags. */
+export const formatVersionsText = (): string => `${FORMAT_VERSIONS.min}-${FORMAT_VERSIONS.max}`;
 
 /**
  * The error for data from a newer version. It reveals none of the content.
@@ -63,8 +65,8 @@ export function fromNewerVersion(what: string): OperationalError {
   );
 }
 
-/** Returns `level` if this build can read it. @throws OperationalError otherwise. */
-export function readableLevel(level: number, what: string): number {
-  if (level > LEVELS.max) throw fromNewerVersion(what);
-  return level;
+/** Returns `formatVersion` if this build can read it. @throws OperationalError otherwise. */
+export function readableFormat(formatVersion: number, what: string): number {
+  if (formatVersion > FORMAT_VERSIONS.max) throw fromNewerVersion(what);
+  return formatVersion;
 }

@@ -11,7 +11,7 @@ import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck, Node, NodeService, Session, Unindexed } from "../../src/types/records.ts";
 import { allocate } from "../../src/util/byte-pool.ts";
-import { LEVELS } from "../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../src/version.ts";
 
 const keyCount = Number(process.argv[2] ?? 1_000_000);
 const VALUE_BYTES = 200;
@@ -264,7 +264,7 @@ function benchWatches(): void {
 function benchIdempotencyKeys(kind: string, command: () => Command): void {
   const store = new StateStore();
   let index = 1;
-  store.apply(++index, { type: "level.set", level: LEVELS.max });
+  store.apply(++index, { type: "level.set", level: FORMAT_VERSIONS.max });
   const hash = (): string => randomBytes(18).toString("base64");
   const owners = Array.from({ length: 16 }, () => randomUUID());
   const before = usedBytes();

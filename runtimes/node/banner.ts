@@ -2,13 +2,13 @@
 import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.ts";
 import { tlsSettingInUse } from "../../src/config/tls-config.ts";
 import { joinHostPort } from "../../src/util/ip-address.ts";
-import { BUILD, CONSUL_VERSION, levelsText } from "../../src/version.ts";
+import { BUILD, CONSUL_VERSION, formatVersionsText } from "../../src/version.ts";
 
 /** Formats the summary in Consul's layout. */
 export function banner(config: AgentConfig, runtime: string): string {
   const wanPort = config.server ? config.gossipWan?.port : undefined;
   const rows: [string, string][] = [
-    ["Version", `'${BUILD}' (level ${levelsText()}, Consul ${CONSUL_VERSION}, ${runtime})`],
+    ["Version", `'${BUILD}' (level ${formatVersionsText()}, Consul ${CONSUL_VERSION}, ${runtime})`],
     ["Node ID", `'${config.nodeId}'`],
     ["Node name", `'${config.nodeName}'`],
     ["Datacenter", `'${config.datacenter}' (Segment: '<all>')`],

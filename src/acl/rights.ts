@@ -75,5 +75,5 @@ export const toRegister = (service: string): Need => ({ ...toWrite("service", se
 /** The need to list the keys under a prefix. It is always met unless `enable_key_list_policy` is set. */
 export const toList = (prefix: string): Need => ({ resource: "key", name: prefix, access: "list" });
 
-/** The level that introduced ACLs. */
-export const ACL_LEVEL = 2;
+/** The format version that introduced ACLs. */
+export const ACL_FORMAT = 2;

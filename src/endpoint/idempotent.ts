@@ -83,7 +83,7 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
       if (first !== undefined) return { answer: answerOf(plain, { verdict: "replayed", result: first.Result }) };
       // A write of several steps should be refused before the first, or not at all.
       const step = plain.stepOf?.(state, call.args);
-      const owner = state.level >= forgottenStarts.level ? ownerOf(request) : "";
+      const owner = state.formatVersion >= forgottenStarts.formatVersion ? ownerOf(request) : "";
       if ((step !== "later" && state.held?.isFillingUp === true) || (step === "first" && !state.hasSpareKeys(owner))) {
         context.keyRefused();
         return { answer: { verdict: "full" } };

@@ -7,7 +7,7 @@ import { checkIds } from "../state/tables/sessions.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Session, Unindexed } from "../types/records.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
-import { STRICT_TTL_LEVEL } from "../version.ts";
+import { STRICT_TTL_FORMAT } from "../version.ts";
 import { nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { itself } from "./gateway-checks.ts";
@@ -45,7 +45,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
     const isStrict = StrictTTL === true;
     if (!isStrict) checkTtl(TTL, context.sessionTtlMinMs * nsPerMs);
     // If a strict session ends early, only the lock delay keeps the next holder back until this one has given up.
-    const leastDelayNs = isStrict ? strictLimitMs(strictTtlMs(TTL, context.state.level)) * nsPerMs : 0;
+    const leastDelayNs = isStrict ? strictLimitMs(strictTtlMs(TTL, context.state.formatVersion)) * nsPerMs : 0;
     const session = {
       ...draft,
       Node: node,
@@ -91,11 +91,11 @@ function ttlNs(ttl: string): number {
 }
 
 /** @throws OperationalError if the datacenter cannot grant this as a strict TTL */
-function strictTtlMs(ttl: string, level: number): number {
-  if (level < STRICT_TTL_LEVEL)
+function strictTtlMs(ttl: string, formatVersion: number): number {
+  if (formatVersion < STRICT_TTL_FORMAT)
     throw new OperationalError(
       "invalid-request",
-      `StrictTTL needs format version ${STRICT_TTL_LEVEL}, but this datacenter is at ${level}: upgrade all servers, and remove max_format_version`,
+      `StrictTTL needs format version ${STRICT_TTL_FORMAT}, but this datacenter is at ${formatVersion}: upgrade all servers, and remove max_format_version`,
     );
   const ms = ttlNs(ttl) / nsPerMs;
   if (ms >= STRICT_TTL_MIN_MS && ms <= STRICT_TTL_MAX_MS) return ms;

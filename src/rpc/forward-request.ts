@@ -7,7 +7,7 @@ import type { WriteId } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
-import { LEVELS } from "../version.ts";
+import { FORMAT_VERSIONS } from "../version.ts";
 import type { Callee } from "./action.ts";
 import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
 import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-in-pages.ts";
@@ -69,7 +69,7 @@ export interface WireRequest {
   hops?: number;
   leaderOnly?: boolean;
   onlyIf?: Freshness;
-  /** The highest level that the caller supports. */
+  /** The highest format version that the caller supports. */
   level?: number;
   /** Set on a command or an action that only reads. Any server may answer it. */
   local?: boolean;
@@ -319,7 +319,7 @@ function onWire(
     call.datacenter = datacenter;
     call.hops = hops;
   }
-  call.level = LEVELS.max;
+  call.level = FORMAT_VERSIONS.max;
   return call;
 }
 

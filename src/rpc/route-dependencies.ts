@@ -46,7 +46,7 @@ export interface ReadReplicas {
 
 /** A server's own store and log. */
 export interface LocalServer {
-  readonly state?: { readonly isStored: boolean; readonly level: number };
+  readonly state?: { readonly isStored: boolean; readonly formatVersion: number };
   readonly federation: {
     /** Where commands for the primary go, and what is sent with them. Null if this datacenter is the primary. */
     readonly elsewhere: { readonly datacenter: string; readonly forwarded: Forwarded } | null;

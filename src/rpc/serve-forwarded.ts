@@ -6,7 +6,7 @@ import { mayBatch, noToken } from "../endpoint/endpoint.ts";
 import { valueForm } from "../endpoint/endpoint-list.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
-import { fromNewerVersion, LEVELS } from "../version.ts";
+import { fromNewerVersion, FORMAT_VERSIONS } from "../version.ts";
 import { type Answer, isNews } from "./answer.ts";
 import type { LocalServer } from "./route-dependencies.ts";
 import type { CallDrain } from "./drain-forwarded.ts";
@@ -274,11 +274,11 @@ async function answerCall(
 
 /** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */
 function requestOf({ endpoints, admits, route }: CallServer, call: WireRequest, onGone?: OnGone): AnyRequest {
-  const { name, args, token = "", datacenter = "", hops = 0, write = null, options, level = 1 } = call;
+  const { name, args, token = "", datacenter = "", hops = 0, write = null, options, level: formatVersion = 1 } = call;
   const at = typeof options?.at === "string" && name.endsWith(PAST_SUFFIX) ? options.at : undefined;
   const endpoint = endpoints.get(at === undefined ? name : name.slice(0, -PAST_SUFFIX.length));
   if (endpoint === undefined)
-    throw level > LEVELS.max ? fromNewerVersion(`the request ${name}`) : unknownEndpoint(name);
+    throw formatVersion > FORMAT_VERSIONS.max ? fromNewerVersion(`the request ${name}`) : unknownEndpoint(name);
   if (write !== null && !isWriteId(write))
     throw new OperationalError("invalid-request", `${name} was called with a malformed write ID`);
   let read = call.local === true ? READ_STALE : READ_NOW;

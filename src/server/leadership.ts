@@ -1,13 +1,13 @@
 // Tracks which server leads. A newly elected server counts as leading only after it has applied an entry of its own
-// term, because then it has applied all earlier entries too. If its group's level is too low, it first raises that, so
-// no request ever waits for a level.
+// term, because then it has applied all earlier entries too. If its group's format version is too low, it first raises
+// that, so no request ever waits for a format version.
 import type { Timer } from "../host/timers.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Role } from "../raft/types.ts";
 import { ChangeSignal } from "../rpc/change-signal.ts";
 import type { Command } from "../state/command.ts";
 import type { OperationalError } from "../types/error.ts";
-import { CLUSTER_ID_LEVEL, FLOOR_LEVEL } from "../version.ts";
+import { CLUSTER_ID_FORMAT, FLOOR_FORMAT } from "../version.ts";
 import type { ServerPart } from "./server-part.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
@@ -21,7 +21,7 @@ export interface LeadershipHost extends Pick<ServerOptions, "timers" | "log"> {
     readonly appliedIndex: number;
     readonly reads: { readonly catchUp: { check(): void; aim(logIndex: number): void } };
     readonly writes: { readonly isReadOnly: boolean };
-    readonly state: { readonly level: number };
+    readonly state: { readonly formatVersion: number };
     write(command: Command): Promise<unknown>;
   };
   readonly parts: readonly ServerPart[];
@@ -37,7 +37,7 @@ export class ServerLeadership {
   #leader: string | null = null;
   #term = 0;
   #isLeading = false;
-  /** The last term in which this server began to raise the level. */
+  /** The last term in which this server began to raise the format version. */
   #raisedTerm = 0;
   #isRaising = false;
   #isStopped = false;
@@ -92,7 +92,7 @@ export class ServerLeadership {
     const { raft, appliedIndex, reads, writes } = this.#host.server;
     if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;
     if (this.#fence !== null) return reads.catchUp.aim(appliedIndex);
-    if (this.#isLevelLow && !writes.isReadOnly && this.#raisedTerm !== raft.term) return void this.#raise();
+    if (this.#isFormatLow && !writes.isReadOnly && this.#raisedTerm !== raft.term) return void this.#raise();
     this.#isLeading = true;
     this.#host.instruments.established();
     reads.catchUp.check();
@@ -100,12 +100,12 @@ export class ServerLeadership {
     this.changes.tell();
   }
 
-  get #leastLevel(): number {
-    return this.#host.server.raft.configuration.cluster === undefined ? FLOOR_LEVEL : CLUSTER_ID_LEVEL;
+  get #leastFormat(): number {
+    return this.#host.server.raft.configuration.cluster === undefined ? FLOOR_FORMAT : CLUSTER_ID_FORMAT;
   }
 
-  get #isLevelLow(): boolean {
-    return this.#host.server.state.level < this.#leastLevel;
+  get #isFormatLow(): boolean {
+    return this.#host.server.state.formatVersion < this.#leastFormat;
   }
 
   /** A leader that cannot write, as on a full disk, still answers reads. It tries again meanwhile. */
@@ -113,11 +113,11 @@ export class ServerLeadership {
     const { server, timers } = this.#host;
     this.#raisedTerm = this.#term;
     this.#isRaising = true;
-    await server.write({ type: "level.set", level: this.#leastLevel }).catch(() => {});
+    await server.write({ type: "level.set", level: this.#leastFormat }).catch(() => {});
     this.#isRaising = false;
     if (this.#isStopped) return;
     this.establish();
-    if (!this.#isLevelLow) return;
+    if (!this.#isFormatLow) return;
     this.#timer = timers.after(RAISE_AGAIN_MS, () => void (this.#isLeading && this.#raise()));
   }
 

@@ -112,13 +112,13 @@ export class StoredState {
   }
 
   /**
-   * Streams a snapshot into staged tables, and calls `restore` with its level. Whatever has not been taken by then is
-   * deleted. @throws OperationalError if the snapshot cannot be restored.
+   * Streams a snapshot into staged tables, and calls `restore` with its format version. Whatever has not been taken by
+   * then is deleted. @throws OperationalError if the snapshot cannot be restored.
    */
   async stage(
     timers: Timers,
     snapshot: Chunks,
-    restore: (level: number) => Promise<void>,
+    restore: (formatVersion: number) => Promise<void>,
     rewrite?: AccessRewrite,
   ): Promise<void> {
     assert(this.#tables.stage !== undefined, "the caller has checked canStage");

@@ -171,7 +171,7 @@ export class Writes {
     const { state } = store;
     if (this.isReadOnly) throw new OperationalError("permission-denied", READ_ONLY);
     // Parts of the command may have come from another agent or datacenter.
-    if (command.type !== "server.restore") checkCommand(command, state.level);
+    if (command.type !== "server.restore") checkCommand(command, state.formatVersion);
     else if (state.isFrozen && (command.data.length > 0 || command.isLast)) throw refused(FENCED);
     if (command.type !== "server.restore") this.#host.memory?.admit(command);
     const logged = this.#stamped(command, by);

@@ -1,6 +1,6 @@
 // Applies a command through its descriptor, and then does what follows from any command's changes.
 
-import { fromNewerVersion, IDEMPOTENCY_LEVEL } from "../version.ts";
+import { fromNewerVersion, IDEMPOTENCY_FORMAT } from "../version.ts";
 import { isRefusal, type Refusal } from "./commands/descriptor.ts";
 import { applyOnce, forgetResults } from "./commands/idempotency.ts";
 import { type Command, type CommandResult, COMMANDS, type CommandValue } from "./command.ts";
@@ -22,7 +22,7 @@ export function applyCommand(tx: Transaction, topics: IndexTable, command: Comma
   if (descriptor === undefined) throw fromNewerVersion("an entry of the log");
   if (isFrozen(tx.tables.migration.record) && !descriptor.ignoresFreeze) return { ok: false, error: FENCED };
   const { idempotency, forget } = command;
-  if (forget !== undefined && tx.tables.level >= IDEMPOTENCY_LEVEL) forgetResults(tx, forget);
+  if (forget !== undefined && tx.tables.formatVersion >= IDEMPOTENCY_FORMAT) forgetResults(tx, forget);
   if (idempotency === undefined) return settled(tx, command, descriptor.apply(tx, command, topics));
   const value = applyOnce(tx, idempotency, () => settled(tx, command, descriptor.apply(tx, command, topics)));
   return { ok: true, value: value as unknown as CommandValue };
@@ -34,7 +34,8 @@ function settled(tx: Transaction, command: Command, outcome: CommandValue | Refu
     return { ok: false, error: outcome };
   }
   endSessions(tx);
-  if (tx.tables.level >= lockDelays.level) startLockDelays(tx, command.type === "session.expire" ? command.id : null);
+  if (tx.tables.formatVersion >= lockDelays.formatVersion)
+    startLockDelays(tx, command.type === "session.expire" ? command.id : null);
   settleVirtualIps(tx);
   // Replicated versions already have their stamps.
   if (tx.tables.federation.twoWay.length > 0 && command.type !== "kv.replicate") stampWrites(tx);

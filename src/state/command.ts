@@ -32,11 +32,11 @@ interface CommandMetadata {
   atMs?: number;
   /** For the journal. The store ignores it. */
   by?: Author;
-  /** The keys whose old values the journal must forget. From level 5, kept results forget them too. */
+  /** The keys whose old values the journal must forget. From format 5, kept results forget them too. */
   forget?: KeyRange;
   /** The ID of a forwarded write. Each ID is applied at most once. */
   once?: WriteId;
-  /** From level 5, a client's idempotency key. The result's value is then a `KeyedResult`. */
+  /** From format 5, a client's idempotency key. The result's value is then a `KeyedResult`. */
   idempotency?: IdempotencyKey;
 }
 

@@ -3,7 +3,7 @@
 import { OperationalError } from "../types/error.ts";
 import type { KeyFields } from "../types/key-fields.ts";
 import type { KVEntry } from "../types/records.ts";
-import { EXPIRY_LEVEL, fromNewerVersion, OUTLIVING_LEVEL, readableLevel, STRICT_TTL_LEVEL } from "../version.ts";
+import { EXPIRY_FORMAT, fromNewerVersion, OUTLIVING_FORMAT, readableFormat, STRICT_TTL_FORMAT } from "../version.ts";
 import type { AppliedWrites, SenderRecord } from "./applied-writes.ts";
 import type { IndexTable } from "./index-table.ts";
 import { type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "./schema.ts";
@@ -14,8 +14,8 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "kept, and refused below its forma
 /** First `header`, then the tables' records in order, then `end`. Plain encodable data. */
 export type SnapshotRecord =
   /**
-   * `version` is the group's level, which determines the records that may follow. `index` is the last applied index.
-   * See tombstone.ts for `floor` and applied-writes.ts for `writes`.
+   * `version` is the group's format version, which determines the records that may follow. `index` is the last applied
+   * index. See tombstone.ts for `floor` and applied-writes.ts for `writes`.
    */
   | { table: "header"; version: number; index: number; floor: number; writes?: readonly SenderRecord[] }
   | { [N in TableName]: { table: N; record: RowOf<N> } }[TableName]
@@ -43,7 +43,7 @@ export function takeSnapshot(
   index: number,
 ): StateSnapshot {
   const floor = tables.floor.index;
-  const version = tables.level;
+  const version = tables.formatVersion;
   const hash = tables.hash.toString();
   const views = {
     topics: topics.snapshot(),
@@ -97,7 +97,7 @@ export class SnapshotLoader {
     switch (record.table) {
       case "header":
         if (!(record.version >= 1)) throw damaged(`version ${String(record.version)} is not known`);
-        tables.level = readableLevel(record.version, "the snapshot");
+        tables.formatVersion = readableFormat(record.version, "the snapshot");
         this.#index = record.index;
         tables.floor.raise(record.floor);
         this.#writes.load(record.writes ?? []);
@@ -115,10 +115,14 @@ export class SnapshotLoader {
         return;
       default:
         if (record.table === "kv") this.#checkKey(record.record);
-        if (record.table === "sessions" && record.record.OutlivesNode === true && tables.level < OUTLIVING_LEVEL)
-          throw damaged(`no session outlives its node at level ${tables.level}`);
-        if (record.table === "sessions" && record.record.StrictTTL === true && tables.level < STRICT_TTL_LEVEL)
-          throw damaged(`no session has a strict TTL at level ${tables.level}`);
+        if (
+          record.table === "sessions" &&
+          record.record.OutlivesNode === true &&
+          tables.formatVersion < OUTLIVING_FORMAT
+        )
+          throw damaged(`no session outlives its node at level ${tables.formatVersion}`);
+        if (record.table === "sessions" && record.record.StrictTTL === true && tables.formatVersion < STRICT_TTL_FORMAT)
+          throw damaged(`no session has a strict TTL at level ${tables.formatVersion}`);
         this.#addRow(record.table, record.record);
         if (record.table === "kv") tables.kv.summary?.note(record.record.Key, record.record.ModifyIndex);
     }
@@ -127,8 +131,9 @@ export class SnapshotLoader {
 
   /** A repeated key would leave a deadline in the index without its row, and the sweep would stop every server. */
   #checkKey({ Key, ExpiresAtMs }: KVEntry): void {
-    const { level, kv } = this.#tables;
-    if (ExpiresAtMs !== undefined && level < EXPIRY_LEVEL) throw damaged(`keys have no deadlines at level ${level}`);
+    const { formatVersion, kv } = this.#tables;
+    if (ExpiresAtMs !== undefined && formatVersion < EXPIRY_FORMAT)
+      throw damaged(`keys have no deadlines at level ${formatVersion}`);
     if (this.#greatestKey === null || Key > this.#greatestKey) this.#greatestKey = Key;
     else if (ExpiresAtMs !== undefined || kv.deadlines.count > 0) throw damaged("its keys are not in order");
   }
@@ -136,7 +141,8 @@ export class SnapshotLoader {
   #addRow(name: string, row: object): void {
     const table = TABLE_BY_NAME.get(name);
     if (table === undefined) throw fromNewerVersion("the snapshot");
-    if (table.level > this.#tables.level) throw damaged(`table ${name} does not exist at level ${this.#tables.level}`);
+    if (table.formatVersion > this.#tables.formatVersion)
+      throw damaged(`table ${name} does not exist at level ${this.#tables.formatVersion}`);
     this.#tables.writeRow(table, table.key(row), null, row);
   }
 

@@ -19,7 +19,7 @@ export interface StateMark {
   hash: string;
   /** The recently applied forwarded writes. Absent means none. */
   writes?: readonly SenderRecord[];
-  /** The group's level. Absent means 1. */
+  /** The group's format version, under its stored name. Absent means 1. */
   level?: number;
   /** Only on storage. Earlier versions drop it with their first write, so it is never out of date. */
   keys?: SavedKeySummary;
@@ -37,7 +37,7 @@ export interface Lasting {
   alerts: readonly StoredAlert[];
   alertMessages: readonly QueuedMessage[];
   writes: readonly SenderRecord[];
-  level: number;
+  formatVersion: number;
   /** The starts of the writes with an idempotency key. */
   usedStarts?: readonly Span[];
   /** Former holders of locks may still be running, whatever the backup says. */

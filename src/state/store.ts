@@ -13,11 +13,11 @@ import type {
   Session,
 } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
-import { readableLevel, RECORDS_LEVEL } from "../version.ts";
+import { readableFormat, RECORDS_FORMAT } from "../version.ts";
 import { alertsRestored } from "./commands/alert.ts";
 import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
-import { convertToLevel4 } from "./before-level-4.ts";
+import { convertToFormat4 } from "./before-format-4.ts";
 import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteId } from "./command.ts";
 import { growthOf, type Written } from "./commands/growth.ts";
@@ -87,7 +87,7 @@ export class StateStore extends AclReads {
     if (mark === undefined) return;
     this.tables.floor.raise(mark.floor);
     this.tables.hash.load(mark.hash);
-    this.tables.level = readableLevel(mark.level ?? 1, "the stored state");
+    this.tables.formatVersion = readableFormat(mark.level ?? 1, "the stored state");
     this.#writes.load(mark.writes ?? []);
     this.tables.held?.load(mark.held);
     this.appliedIndex = mark.index;
@@ -102,10 +102,13 @@ export class StateStore extends AclReads {
 
   /** The metadata that must be written to storage with every change. */
   mark(): StateMark {
-    const { floor, hash, level, kv } = this.tables;
+    const { floor, hash, formatVersion, kv } = this.tables;
     const writes = this.#writes.marked();
     const held = this.held?.mark;
-    const optional = { ...(level > 1 && { level }), ...(kv.summary !== null && { keys: kv.summary.save() }) };
+    const optional = {
+      ...(formatVersion > 1 && { level: formatVersion }),
+      ...(kv.summary !== null && { keys: kv.summary.save() }),
+    };
     return {
       index: this.appliedIndex,
       floor: floor.index,
@@ -180,9 +183,9 @@ export class StateStore extends AclReads {
     return keys.total.keys === 0 ? Infinity : keys.firstDeadlineMs(this.wall());
   }
 
-  /** The group's level: see `LEVELS` in version.ts. */
-  get level(): number {
-    return this.tables.level;
+  /** The group's format version: see `FORMAT_VERSIONS` in version.ts. */
+  get formatVersion(): number {
+    return this.tables.formatVersion;
   }
   /** Null if no migration from Consul was ever started. */
   get migration(): Migration | null {
@@ -228,7 +231,7 @@ export class StateStore extends AclReads {
       alerts: this.alerts(),
       alertMessages: this.alertMessages(),
       writes: this.#writes.records(),
-      level: this.level,
+      formatVersion: this.formatVersion,
       usedStarts: usedStarts(this.tables),
       lockDelays: [...this.lockDelays(), ...delaysOfStrictLocks(this.tables)],
       deletedInitialTokens: this.tables.initialTokens.all().filter(({ IsDeleted }) => IsDeleted),
@@ -237,8 +240,8 @@ export class StateStore extends AclReads {
 
   /** Records that entry `index` replaced the previous store with this one, whose own index may be higher. */
   restored(index: number, lasting: Lasting): void {
-    const { federation, migration, timeline, writes, level } = lasting;
-    this.tables.level = level;
+    const { federation, migration, timeline, writes, formatVersion } = lasting;
+    this.tables.formatVersion = formatVersion;
     if (index > this.appliedIndex) this.skip(index);
     this.#writes.load(writes);
     const tx = new Transaction(this.tables, this.appliedIndex);
@@ -250,7 +253,7 @@ export class StateStore extends AclReads {
     keysRestored(tx, lasting.usedStarts ?? []);
     addLockDelays(tx, lasting.lockDelays ?? []);
     putInitialTokens(tx, lasting.deletedInitialTokens ?? []);
-    if (level >= RECORDS_LEVEL) convertToLevel4(tx);
+    if (formatVersion >= RECORDS_FORMAT) convertToFormat4(tx);
     this.#settle(tx);
   }
 

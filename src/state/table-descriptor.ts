@@ -9,8 +9,11 @@ import type { Floor } from "./tombstone.ts";
 
 /** Describes a table of type `T` with rows of type `Row`. `Extra` holds any additional fields of its changes. */
 export interface TableDescriptor<Row, T extends Table<Row>, Extra = unknown> {
-  /** The group level that introduced the table (`LEVELS` in version.ts). Below that level it must stay empty. */
-  readonly level: number;
+  /**
+   * The group format version that introduced the table (`FORMAT_VERSIONS` in version.ts). Below that format version it
+   * must stay empty.
+   */
+  readonly formatVersion: number;
   /** The table's place in a snapshot. A new table takes the next free number. */
   readonly position: number;
   /** The name of the row type in reports, as Consul spells it. */

@@ -24,11 +24,11 @@ const LASTING: ReadonlySet<string> = new Set<TableName>(["alerts", "alertMessage
 /** Each table is a property, such as `tables.nodes`. The static block of the class defines the getters. */
 export interface Tables extends TablesByName {}
 
-/** All rows of a store, with its hash, floor and level. */
+/** All rows of a store, with its hash, floor and format version. */
 export class Tables {
   readonly floor: Floor = new Floor();
-  /** The group's level: see `LEVELS` in version.ts. */
-  level = 1;
+  /** The group's format version: see `FORMAT_VERSIONS` in version.ts. */
+  formatVersion = 1;
   readonly hash: StateHash = new StateHash();
   /** Set in a partial store: makes the error for a table that is not open yet, instead of treating it as empty. */
   refuseOthers: ((name: TableName) => Error) | null = null;
@@ -71,7 +71,7 @@ export class Tables {
   #load(table: ListedTable): Table<object> {
     if (this.refuseOthers !== null) throw this.refuseOthers(table.name);
     const rows = table.create(this.floor, this.#storage);
-    if (this.#storage !== null && table.ownStorage === undefined && table.level <= this.level) {
+    if (this.#storage !== null && table.ownStorage === undefined && table.formatVersion <= this.formatVersion) {
       const cache = this.#caches[table.position] ?? new RowCache(this.#storage, table.name);
       const standIns = this.#staysOnStorage(table) ? new StandIns(this.#storage, table.name) : undefined;
       this.#standIns[table.position] = standIns;
@@ -134,7 +134,7 @@ export class Tables {
 
   /** Writes a row to its table, to storage and to the hash. */
   writeRow(table: ListedTable, key: string, before: object | null, after: object | null): void {
-    assert(table.level <= this.level, "a table is written only after the group has reached its level");
+    assert(table.formatVersion <= this.formatVersion, "a table is written only after the group has reached its level");
     if (this.#storage !== null && table.ownStorage === undefined) this.#store(this.#storage, table, key, before, after);
     else this.open(table).write(key, before, after);
     if (before !== null) this.hash.subtract(table.name, key, before, table.hash);

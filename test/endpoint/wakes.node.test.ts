@@ -9,7 +9,7 @@ import { StateStore } from "../../src/state/store.ts";
 import { type WatchHandle, Watches } from "../../src/state/topic-waiters.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
-import { LEVELS } from "../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../src/version.ts";
 import { canonical, random } from "../state/fixtures.ts";
 import { CHANGES, CREATIONS, type Family, family, SHARED, type Write } from "./families.ts";
 import { NARROW, WHOLE } from "./questions.ts";
@@ -76,7 +76,7 @@ class World {
 
   constructor(families: readonly Family[]) {
     this.store.skip(1);
-    this.#apply({ type: "level.set", level: LEVELS.max });
+    this.#apply({ type: "level.set", level: FORMAT_VERSIONS.max });
     for (const f of families)
       for (const [name, write] of Object.entries(CREATIONS)) assert.ok(this.write(write, f, f, 1), name);
   }

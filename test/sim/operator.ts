@@ -1,7 +1,7 @@
 // A simulated human operator, who uses the public API. It replaces servers that lost their disk with empty ones under
 // new ids, and removes retired servers. It also vetoes faults that exceed what Raft can survive.
 import { isVoter } from "../../src/raft/configuration.ts";
-import { RELEASED_LEVEL } from "./releases.ts";
+import { RELEASED_FORMAT } from "./releases.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { pick } from "./streams.ts";
 import type { World } from "./world.ts";
@@ -76,17 +76,17 @@ export class Operator {
   }
 
   /**
-   * Upgrades servers that were outside the group when its level rose. As the leader's log says, they cannot rejoin
-   * otherwise.
+   * Upgrades servers that were outside the group when its format version rose. As the leader's log says, they cannot
+   * rejoin otherwise.
    */
   #upgrade(): void {
     const world = this.#world;
-    if (world.scenario.upgradeTo === undefined || world.level <= RELEASED_LEVEL) return;
-    if (!world.fired.has("level-rise")) world.fire("level-rise");
+    if (world.scenario.upgradeTo === undefined || world.formatVersion <= RELEASED_FORMAT) return;
+    if (!world.fired.has("format-rise")) world.fire("format-rise");
     for (const agent of world.servers) {
       if (!agent.isReleased) continue;
       if (isVoter(world.group, agent.id))
-        world.fail("the level rises only when every voter supports it", `${agent.name} runs 0.7.0`);
+        world.fail("the format rises only when every voter supports it", `${agent.name} runs 0.7.0`);
       world.trace(`the operator upgrades ${agent.name}`);
       agent.isReleased = false;
       world.crash(agent, UPGRADE_MS);

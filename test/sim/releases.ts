@@ -5,7 +5,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import { loadRelease, type Release } from "../system/upgrades/released.ts";
 
 /** The highest format version of 0.7.0. */
-export const RELEASED_LEVEL = 5;
+export const RELEASED_FORMAT = 5;
 
 let released: Release | null = null;
 

@@ -2,12 +2,12 @@
 // or loaded from a file such as a shrunk failure.
 import type { BackupConfig } from "../../src/config/backup.ts";
 import { Random } from "../../src/util/random.ts";
-import { LEVELS } from "../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../src/version.ts";
 import { type AlertTimes, makeAlertTimes } from "./alerts/receivers.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
 import { FORMING_SERVERS, isFormingFault, makeExpects } from "./forming/mixes.ts";
 import { makeSlowLinks, type SlowLinks, slowSettings } from "./slow-links/plan.ts";
-import { RELEASED_LEVEL } from "./releases.ts";
+import { RELEASED_FORMAT } from "./releases.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
@@ -291,7 +291,9 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     seed,
     ...(federation === null ? {} : { datacenters }),
     ...(wishes.witness === true ? { witness: true } : {}),
-    ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [RELEASED_LEVEL, LEVELS.max]) } : {}),
+    ...(wishes.upgrade === true
+      ? { upgradeTo: pick(streams.of("upgrade"), [RELEASED_FORMAT, FORMAT_VERSIONS.max]) }
+      : {}),
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
     ...(wishes.alerts === true ? { alerts: makeAlertTimes(streams.of("alerts")) } : {}),

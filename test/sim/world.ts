@@ -15,7 +15,7 @@ import { Operator } from "./operator.ts";
 import type { Scenario } from "./scenario.ts";
 import { RemoteEntryPoint } from "./remote-entry-point.ts";
 import { SecureSite } from "./setup/site.ts";
-import { RELEASED_LEVEL } from "./releases.ts";
+import { RELEASED_FORMAT } from "./releases.ts";
 import { SimAgent, WAN_PORT } from "./sim-agent.ts";
 import { Streams } from "./streams.ts";
 import { Trace } from "./trace.ts";
@@ -262,15 +262,17 @@ export class World implements Sim {
     return newest?.configuration ?? { servers: [] };
   }
 
-  /** The highest level of any running server. */
-  get level(): number {
-    return Math.max(1, ...this.running.map(({ server }) => server?.state.level ?? 1));
+  /** The highest format version of any running server. */
+  get formatVersion(): number {
+    return Math.max(1, ...this.running.map(({ server }) => server?.state.formatVersion ?? 1));
   }
 
-  /** True if the agent can run 0.7.0. The level cannot pass that release's while another voter still runs it. */
+  /**
+   * True if the agent can run 0.7.0. The format version cannot pass that release's while another voter still runs it.
+   */
   mayGoBack(agent: SimAgent): boolean {
-    if (this.scenario.upgradeTo === RELEASED_LEVEL) return true;
-    if (agent.isReadReplica || this.level > RELEASED_LEVEL) return false;
+    if (this.scenario.upgradeTo === RELEASED_FORMAT) return true;
+    if (agent.isReadReplica || this.formatVersion > RELEASED_FORMAT) return false;
     return this.servers.some(
       (other) => other !== agent && other.isReleased && !other.retired && isVoter(this.group, other.id),
     );

@@ -220,7 +220,7 @@ export class Generator {
   }
 }
 
-/** Generates commands for a store at level 4, many of them about deadlines. Time mostly moves forward. */
+/** Generates commands for a store at format 4, many of them about deadlines. Time mostly moves forward. */
 export class ExpiringGenerator extends Generator {
   atMs = 1e12;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LEVELS } from "../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../src/version.ts";
 import type { SnapshotRecord } from "../../src/state/snapshot.ts";
 import { StateRestorer, StateStore } from "../../src/state/store.ts";
 import { bytes, check, deregister, kv, Log, query, register, service, session } from "./fixtures.ts";
@@ -152,7 +152,7 @@ for (const [name, damage, message] of damages) {
   });
 }
 
-test("a snapshot is refused if it has a deadline below level 4, or repeats an expiring key", () => {
+test("a snapshot is refused if it has a deadline below format 4, or repeats an expiring key", () => {
   const store = new StateStore();
   store.apply(2, { type: "level.set", level: 4 });
   store.apply(3, { type: "kv.set-expiring", key: "a", value: bytes("x"), flags: 0, ttlMs: 1000, atMs: 1e12 });
@@ -166,7 +166,7 @@ test("a snapshot is refused if it has a deadline below level 4, or repeats an ex
 test("a snapshot from a newer version gets an upgrade error, not a corruption error", () => {
   const records = [...filled().store.snapshot().records()];
   const newer = [
-    records.with(0, { ...records[0], version: LEVELS.max + 1 } as SnapshotRecord),
+    records.with(0, { ...records[0], version: FORMAT_VERSIONS.max + 1 } as SnapshotRecord),
     records.with(3, { table: "acl", secret: "s3cret" } as unknown as SnapshotRecord),
   ];
   for (const each of newer)

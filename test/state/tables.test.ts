@@ -17,7 +17,7 @@ import type { StateStorage } from "../../src/state/storage/stored-tables.ts";
 import { Tables } from "../../src/state/tables.ts";
 import { wholeOf } from "../../src/state/topic.ts";
 import { topicExists } from "../../src/state/topic-exists.ts";
-import { LEVELS } from "../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../src/version.ts";
 import { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
 import { loadRelease } from "../system/upgrades/released.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
@@ -25,11 +25,11 @@ import { ALERT_COMMANDS } from "./alert-fixtures.ts";
 import { CA_SET } from "./ca-fixtures.ts";
 import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
 import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
-import { BEFORE_LEVEL_4_COMMANDS, LEVEL_4_COMMANDS } from "./level-4-fixtures.ts";
+import { BEFORE_FORMAT_4_COMMANDS, FORMAT_4_COMMANDS } from "./format-4-fixtures.ts";
 import { URL_COMMANDS } from "./url-fixtures.ts";
 
 const rule = { From: "dc2", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" } as const;
-const LEVEL_1: Command[] = [
+const FORMAT_1: Command[] = [
   register("N", { service: service("Web", { Connect: { Native: true } }), checks: [check("C", { ServiceID: "Web" })] }),
   { type: "session.create", session: session("S", "N", { NodeChecks: ["C"] }) },
   { type: "query.set", query: query("Q", "Name") },
@@ -63,11 +63,11 @@ const LEVEL_1: Command[] = [
 ];
 /** Puts a row into every table. Append a command for each new table. */
 const COMMANDS: Command[] = [
-  ...LEVEL_1,
+  ...FORMAT_1,
   { type: "level.set", level: 5 },
   { ...kv.set("once"), atMs: 1, idempotency: { id: "a", request: "r", sequence: 0, startMs: 1 } },
   { type: "idempotency.expire", limit: 9, atMs: 70_000 },
-  { type: "level.set", level: LEVELS.max },
+  { type: "level.set", level: FORMAT_VERSIONS.max },
   { type: "config.set", entry: { Kind: "mesh", Name: "own" }, cas: null },
   { type: "acl.note-initial-token", hash: "h" },
   URL_COMMANDS["url.register"],
@@ -79,8 +79,8 @@ const COMMANDS: Command[] = [
   INVITATION_COMMANDS["invitation.create"],
   INVITATION_COMMANDS["invitation.use"],
   ALERT_COMMANDS["alert.record"],
-  ...BEFORE_LEVEL_4_COMMANDS,
-  ...Object.values(LEVEL_4_COMMANDS),
+  ...BEFORE_FORMAT_4_COMMANDS,
+  ...Object.values(FORMAT_4_COMMANDS),
   ...[1, 70_000].map((atMs) => ({
     ...kv.set("once"),
     atMs,
@@ -109,7 +109,8 @@ function newStorage(): StateStorage & { dump(): unknown[][] } {
   return { tables: new SqlTables(fake), encode, decode, dump };
 }
 
-const tablesAt = (level: number, storage: StateStorage | null = null) => Object.assign(new Tables(storage), { level });
+const tablesAt = (formatVersion: number, storage: StateStorage | null = null) =>
+  Object.assign(new Tables(storage), { formatVersion });
 const recordsOf = (store: StateStore) => [...store.snapshot().records()];
 
 test("every state table is registered, with a unique name and position", () => {
@@ -138,7 +139,7 @@ for (const table of TABLES) {
   test(`a write to the ${table.name} table updates the hash, storage and topics, and can be undone`, () => {
     const change = firstChange(table);
     const storage = newStorage();
-    const tables = tablesAt(table.level, storage);
+    const tables = tablesAt(table.formatVersion, storage);
     const emptyHash = tables.hash.toString();
     const earlier = tables.open(table).snapshot();
     const topics = topicsOf(change);
@@ -147,7 +148,7 @@ for (const table of TABLES) {
     tables.write(change);
     assert.notEqual(tables.hash.toString(), emptyHash);
     assert.deepEqual([...earlier.scan()], []);
-    const reopened = tablesAt(table.level, storage).open(table);
+    const reopened = tablesAt(table.formatVersion, storage).open(table);
     assert.equal(canonical([...reopened.snapshot().scan()]), canonical([[change.key, change.after]]));
     for (const kind of Object.keys(table.topicExists ?? {}))
       assert.ok(
@@ -168,11 +169,11 @@ for (const table of TABLES) {
     );
   });
 
-  test(`the ${table.name} table refuses rows until the cluster reaches the required feature level`, () => {
+  test(`the ${table.name} table refuses rows until the cluster reaches the required format version`, () => {
     const { key, after } = firstChange(table);
-    assert.throws(() => tablesAt(table.level - 1).writeRow(table, key, null, after), /reached its level/);
-    if (table.level === 1) return;
-    const header = { table: "header", version: table.level - 1, index: 2, floor: 0 };
+    assert.throws(() => tablesAt(table.formatVersion - 1).writeRow(table, key, null, after), /reached its level/);
+    if (table.formatVersion === 1) return;
+    const header = { table: "header", version: table.formatVersion - 1, index: 2, floor: 0 };
     const records = [header, { table: table.name, record: after }] as SnapshotRecord[];
     assert.throws(() => StateStore.restore(records), /does not exist at level/);
   });
@@ -188,12 +189,12 @@ test("all state tables survive a restore onto storage and a restart, and STATE_T
   assert.deepEqual(storage.dump(), []);
 });
 
-test("at feature level 1, the store's rows, snapshot and metadata are byte-identical to version 0.7.0", async () => {
+test("at format 1, the store's rows, snapshot and metadata are byte-identical to version 0.7.0", async () => {
   const versions = [{ StateStore, encode, decode }, await loadRelease()];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };
     const store = new StateStore(storage);
-    for (const [at, command] of LEVEL_1.entries()) store.apply(at + 2, command);
+    for (const [at, command] of FORMAT_1.entries()) store.apply(at + 2, command);
     return { snapshot: encode(recordsOf(store)), mark: encode(store.mark()), rows: storage.dump() };
   });
   assert.deepEqual(own, released);
@@ -203,7 +204,7 @@ test("metadata without summaries, as version 0.1.0 wrote it, gets them", () => {
   const storage = newStorage();
   const memory = new StateStore();
   const first = new StateStore(storage);
-  for (const [at, command] of LEVEL_1.entries()) for (const store of [first, memory]) store.apply(at + 2, command);
+  for (const [at, command] of FORMAT_1.entries()) for (const store of [first, memory]) store.apply(at + 2, command);
   assert.ok(first.mark().keys !== undefined && first.mark().held !== undefined);
 
   const { keys: _keys, held: _held, ...mark } = first.mark();

@@ -69,7 +69,7 @@ const ALLOWED: Record<string, number> = {
   "src/features/stack/plan.ts": 1,
   "src/http/routes/prepared-query.ts": 1,
   "src/rpc/gateway-outgoing.ts": 1,
-  "src/state/before-level-4.ts": 5,
+  "src/state/before-format-4.ts": 5,
   "src/util/shown-path.ts": 1,
 };
 

@@ -67,7 +67,7 @@ export class TokenResolver implements RightsResolver {
   #uninitialized: TokenRights | null = null;
   /**
    * The rights of `initial_management` while the store has no tokens. The operator needs them to remove an old server
-   * that keeps the group's level from rising.
+   * that keeps the group's format version from rising.
    */
   #operator: TokenRights | null = null;
   /** The rights of `initial_management` before the server has caught up, for a recovery. */

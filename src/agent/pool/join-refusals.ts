@@ -2,7 +2,7 @@
 // a version before 0.7.0.
 import type { MergeRule } from "../../gossip/types.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
-import { OLDER_LEVELS, olderMessage } from "./older-agents.ts";
+import { OLDER_FORMAT_TAGS, olderMessage } from "./older-agents.ts";
 import { CLUSTER_TAG } from "./cluster-id.ts";
 import { DATACENTER_ADVICE } from "./datacenter-label.ts";
 
@@ -24,7 +24,7 @@ const CLUSTER_RULE: MergeRule = {
 const VERSION_RULE: MergeRule = {
   type: "none-of",
   tag: "levels",
-  values: OLDER_LEVELS,
+  values: OLDER_FORMAT_TAGS,
   message: olderMessage("Member '{name}'"),
 };
 

@@ -8,7 +8,7 @@ import type { UserMap } from "../../types/records.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { BUILD, CONSUL_VERSION, levelsText } from "../../version.ts";
+import { BUILD, CONSUL_VERSION, formatVersionsText } from "../../version.ts";
 import { splitHostPort } from "./member-address.ts";
 
 /** A server's parsed tags. */
@@ -65,7 +65,7 @@ export function memberTags(config: AgentConfig, more: Iterable<[string, string]>
     ["vsn_min", "2"],
     ["vsn_max", "3"],
     ["build", `${CONSUL_VERSION}:proconsul-${BUILD}`],
-    ["levels", levelsText()],
+    ["levels", formatVersionsText()],
     [DIGEST_TAG, "1"],
     ...more,
   ];
@@ -98,8 +98,8 @@ export function isServer(tags: Tags): boolean {
 /** Reports whether a server's tags are those of a read replica. */
 export const isReadReplica = (tags: Tags): boolean => tags.read_replica === "1" || tags.nonvoter === "1";
 
-/** The highest level that a member supports. */
-export const highestLevel = ({ levels = "1" }: Tags): number => Number(levels.split("-").at(-1));
+/** The highest format version that a member supports. */
+export const highestFormat = ({ levels = "1" }: Tags): number => Number(levels.split("-").at(-1));
 
 /** Caches parsed tags, which every request needs. A member keeps the same tags object until its tags change. */
 const read = new WeakMap<Tags, { readonly address: string; readonly server: ServerTags | null }>();

@@ -12,10 +12,10 @@ export const olderMessage = (who: string): string =>
   "upgrade every agent, witness and Worker to 0.7.0 first, or stop them all and start the new version";
 
 /** What such members have in the tag `levels`. Version 0.1.0 lacks it. */
-export const OLDER_LEVELS: readonly string[] = ["", "1", "1-2", "1-3", "1-4"];
+export const OLDER_FORMAT_TAGS: readonly string[] = ["", "1", "1-2", "1-3", "1-4"];
 
 /** True for the tags of such a member. */
-export const hasOlderTags = ({ levels = "" }: Tags): boolean => OLDER_LEVELS.includes(levels);
+export const hasOlderTags = ({ levels = "" }: Tags): boolean => OLDER_FORMAT_TAGS.includes(levels);
 
 /**
  * Asks a witness or a gateway, which report no version. Every version refuses a call for another node ID without

@@ -15,11 +15,11 @@ import type { Server } from "../../server/server.ts";
 import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
-import { BUILD, CLUSTER_ID_LEVEL, LEVELS } from "../../version.ts";
+import { BUILD, CLUSTER_ID_FORMAT, FORMAT_VERSIONS } from "../../version.ts";
 import { emptiedVoters } from "./emptied-voters.ts";
 import { agreedPeers, agreedId, counted, nextPromise, type Prospect, whyWaiting } from "./bootstrap-rule.ts";
 import type { BootstrapState } from "./bootstrap-state.ts";
-import type { GroupLevel } from "./group-level.ts";
+import type { GroupFormat } from "./group-format.ts";
 import type { ServerCluster } from "./server-cluster.ts";
 import { type Hello, isHello, isReadReplica, unwrapped } from "./server-hello.ts";
 import type { StrayServers } from "./stray-servers.ts";
@@ -44,7 +44,7 @@ export interface BootstrapDirectoryOptions {
   /** Returns a random UUID. */
   newId(): string;
   readonly bootstrapState: BootstrapState;
-  readonly level: GroupLevel;
+  readonly groupFormat: GroupFormat;
   readonly client: PeerClient;
   readonly timers: Timers;
   /** This server, and the address on which it accepts calls. */
@@ -56,7 +56,7 @@ export interface BootstrapDirectoryOptions {
   readonly isDev?: boolean;
   /** The other servers of the pool. */
   peers(): readonly Peer[];
-  log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
+  log(groupFormat: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
 }
 
 /** Limit on tracked servers, far above any real group size. */
@@ -187,7 +187,7 @@ export class BootstrapDirectory {
       proposal: bootstrapState.proposal,
       isDev: this.#options.isDev === true && isReadReplica(member),
       hasHadLeader: raft.lastIndex > 1,
-      levels: this.#options.level.own,
+      levels: this.#options.groupFormat.own,
     };
   }
 
@@ -283,11 +283,11 @@ export class BootstrapDirectory {
 
   /** Logs an error if this version cannot read the group's log and snapshots. */
   #sayIfOutdated({ levels: { group }, address }: Hello): void {
-    if (this.#saidOutdated || group <= LEVELS.max) return;
+    if (this.#saidOutdated || group <= FORMAT_VERSIONS.max) return;
     this.#saidOutdated = true;
     this.#options.log(
       "error",
-      `the servers of this datacenter use format version ${group}, and version ${BUILD} supports only up to ${LEVELS.max}: upgrade this server`,
+      `the servers of this datacenter use format version ${group}, and version ${BUILD} supports only up to ${FORMAT_VERSIONS.max}: upgrade this server`,
       { said_by: address },
     );
   }
@@ -362,7 +362,7 @@ export class BootstrapDirectory {
     ];
     const first = makeConfiguration(
       agreed.map(({ id, address }) => ({ id, address, voter: true })),
-      reports.every(({ levels }) => levels.max >= CLUSTER_ID_LEVEL) ? agreedId(agreed) : undefined,
+      reports.every(({ levels }) => levels.max >= CLUSTER_ID_FORMAT) ? agreedId(agreed) : undefined,
     );
     const peers = agreed.flatMap(({ id, address }) => (id === self().id ? [] : [address])).join();
     return this.#begin(first, agreedId(agreed), "found expected number of peers, attempting bootstrap", { peers });
@@ -386,11 +386,11 @@ export class BootstrapDirectory {
    * changed addresses, including the leader's own, since followers forward requests to it.
    */
   async #change(answers: ReadonlyMap<string, Hello>): Promise<void> {
-    const { server, self, address, level, cluster, log } = this.#options;
+    const { server, self, address, groupFormat, cluster, log } = this.#options;
     if (this.#changing) return;
     this.#changing = true;
     try {
-      await level.heard(answers);
+      await groupFormat.heard(answers);
       if (!server.leading) return;
       const { raft, group } = server;
       const configured = new Map(raft.configuration.servers.map((each) => [each.id, each]));
@@ -402,7 +402,7 @@ export class BootstrapDirectory {
         if (group.recovery.isDropped(id) && hello.state === "empty") this.#turnAway(hello, LEFT_OUT);
         if (group.recovery.isDropped(id) || group.recovery.isUnchecked(id)) continue;
         const { max, unheld = max } = hello.levels;
-        if (known === undefined && unheld < level.needed) this.#turnAway(hello);
+        if (known === undefined && unheld < groupFormat.needed) this.#turnAway(hello);
         // One that was removed while it was away has an older log of this cluster.
         else if (
           known === undefined &&
@@ -427,7 +427,7 @@ export class BootstrapDirectory {
   ): void {
     if (this.#refusals.has(id)) return;
     this.#refusals.add(id);
-    const { level, log } = this.#options;
-    log("warn", why, { name, address, level: level.needed });
+    const { groupFormat, log } = this.#options;
+    log("warn", why, { name, address, level: groupFormat.needed });
   }
 }

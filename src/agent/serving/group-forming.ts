@@ -1,4 +1,4 @@
-// Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its level and its witness.
+// Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its format version and its witness.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
@@ -6,7 +6,7 @@ import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";
 import { uuid } from "../../util/bytes.ts";
-import { CLUSTER_ID_LEVEL } from "../../version.ts";
+import { CLUSTER_ID_FORMAT } from "../../version.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { ClusterId } from "../pool/cluster-id.ts";
@@ -17,7 +17,7 @@ import { ServerSeeker } from "../pool/rejoin-without-server.ts";
 import { BootstrapDirectory } from "./bootstrap-polling.ts";
 import { groupOfOne, looksForGroup } from "./dev-bootstrap.ts";
 import { BootstrapState } from "./bootstrap-state.ts";
-import { GroupLevel } from "./group-level.ts";
+import { GroupFormat } from "./group-format.ts";
 import { ServerCluster, smallestId } from "./server-cluster.ts";
 import { StrayServers } from "./stray-servers.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
@@ -36,7 +36,7 @@ export class GroupForming implements ServerPart {
   readonly directory: BootstrapDirectory;
   readonly strays: StrayServers;
   readonly witness: WitnessEnlistment;
-  readonly level: GroupLevel;
+  readonly groupFormat: GroupFormat;
   /** This run of the server has started its cluster, without waiting for others. */
   hasBootstrapped = false;
   readonly #options: GroupFormingOptions;
@@ -60,14 +60,14 @@ export class GroupForming implements ServerPart {
     client.misdirected = (peer) => void strays.check(peer);
     this.#bootstrapState = new BootstrapState(platform.raftFiles ?? platform.blobs);
     this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });
-    const witnessLevel = (address: string): Promise<number | null> => this.witness.level(address);
-    this.level = new GroupLevel({ ...options, cluster, bootId: newId(), witnessLevel });
+    const witnessFormat = (address: string): Promise<number | null> => this.witness.formatVersion(address);
+    this.groupFormat = new GroupFormat({ ...options, cluster, bootId: newId(), witnessFormat });
     this.directory = new BootstrapDirectory({
       ...options,
       cluster,
       strays,
       newId,
-      level: this.level,
+      groupFormat: this.groupFormat,
       bootstrapState: this.#bootstrapState,
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
@@ -92,8 +92,8 @@ export class GroupForming implements ServerPart {
 
   /** Applies `max_format_version`. */
   reload({ maxFormatVersion }: AgentConfig): void {
-    if (maxFormatVersion === this.level.limit) return;
-    this.level.limit = maxFormatVersion;
+    if (maxFormatVersion === this.groupFormat.limit) return;
+    this.groupFormat.limit = maxFormatVersion;
     this.#options.tagsChanged();
     this.directory.memberChanged();
   }
@@ -121,7 +121,7 @@ export class GroupForming implements ServerPart {
     const isAlone = given.servers.length === 1;
     this.hasBootstrapped = true;
     const id = given.cluster ?? (isAlone ? uuid(this.#options.platform.random(16)) : smallestId(given));
-    const isRecorded = isAlone ? this.level.own.max >= CLUSTER_ID_LEVEL : given.cluster !== undefined;
+    const isRecorded = isAlone ? this.groupFormat.own.max >= CLUSTER_ID_FORMAT : given.cluster !== undefined;
     return this.cluster.firstConfiguration(given, id, isRecorded);
   }
 

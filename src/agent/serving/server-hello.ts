@@ -5,15 +5,15 @@ import type { Member } from "../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../state/deep-equal.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { type Form, integer, list, map, nullable, optional, record, text } from "../../util/shape-check.ts";
-import type { Levels } from "../../version.ts";
+import type { FormatRange } from "../../version.ts";
 
-/** The levels that a server reports. */
-export interface SpokenLevels extends Levels {
+/** The format versions that a server reports. */
+export interface ReportedFormats extends FormatRange {
   /** The boot ID, under the name that servers exchange. */
   life: string;
-  /** The current level of its group. */
+  /** The current format version of its group. */
   group: number;
-  /** Its build's highest level, if `max_format_version` has lowered `max`. */
+  /** Its build's highest format version, if `max_format_version` has lowered `max`. */
   unheld?: number;
 }
 
@@ -42,7 +42,7 @@ export interface Hello {
   isDev: boolean;
   /** Its log has an entry from a leader. */
   hasHadLeader: boolean;
-  levels: SpokenLevels;
+  levels: ReportedFormats;
 }
 
 /** Takes a description out of the wrapper in which a read replica of 0.7.0 sends it, without validating it. */
@@ -76,7 +76,13 @@ const helloForm = record<Omit<Hello, "expect" | "isDev" | "hasHadLeader">>({
   reached: optional(list(text)),
   cluster: text,
   proposal: text,
-  levels: record<SpokenLevels>({ min: integer, max: integer, life: text, group: integer, unheld: optional(integer) }),
+  levels: record<ReportedFormats>({
+    min: integer,
+    max: integer,
+    life: text,
+    group: integer,
+    unheld: optional(integer),
+  }),
 });
 
 /** Validates a received `Hello`. */

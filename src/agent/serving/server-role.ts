@@ -35,7 +35,7 @@ import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { devBootstrap, looksForGroup } from "./dev-bootstrap.ts";
 import { DevVote } from "./dev-vote.ts";
 import { FormerServers } from "./former-servers.ts";
-import { HOLD_TAG } from "./group-level.ts";
+import { HOLD_TAG } from "./group-format.ts";
 import { GroupForming } from "./group-forming.ts";
 import { passOnLastVote } from "./last-voter.ts";
 import { failoverOf } from "./prepared-query-failover.ts";
@@ -342,7 +342,7 @@ export class ServerRole implements Role {
     const tags = Object.assign(memberTags(this.#agent.config, this.#agent.moreTags), this.#devVote?.tags);
     if (this.#devVote !== null && this.forming.hasBootstrapped) tags[DEV_BOOTSTRAPPED_TAG] = "1";
     if (this.forming.cluster.value !== "") tags[CLUSTER_TAG] = this.forming.cluster.value;
-    if (this.forming.level.own.unheld !== undefined) tags[HOLD_TAG] = "1";
+    if (this.forming.groupFormat.own.unheld !== undefined) tags[HOLD_TAG] = "1";
     return tags;
   }
 

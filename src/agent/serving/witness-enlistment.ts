@@ -7,7 +7,7 @@ import type { PeerClient } from "../../rpc/peer-calls.ts";
 import type { Server } from "../../server/server.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
 import { OperationalError } from "../../types/error.ts";
-import { FLOOR_LEVEL } from "../../version.ts";
+import { FLOOR_FORMAT } from "../../version.ts";
 import { isOlderPeer, olderMessage } from "../pool/older-agents.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 
@@ -20,7 +20,7 @@ export interface WitnessKeeperOptions {
   readonly client: PeerClient;
   readonly config: { readonly datacenter: string };
   readonly timers: Timers;
-  log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
+  log(formatVersion: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
 }
 
 const CHECK_INTERVAL_MS = 2000;
@@ -116,10 +116,10 @@ export class WitnessEnlistment {
     throw new OperationalError("unsupported", olderMessage("The witness"));
   }
 
-  /** The highest level that the group's witness supports, or null if it does not answer. */
-  async level(address: string): Promise<number | null> {
+  /** The highest format version that the group's witness supports, or null if it does not answer. */
+  async formatVersion(address: string): Promise<number | null> {
     const answer = await this.#enlist(address).catch(() => null);
-    return answer === null ? null : (answer.level ?? FLOOR_LEVEL);
+    return answer === null ? null : (answer.level ?? FLOOR_FORMAT);
   }
 
   async #enlist(address: string): Promise<Extract<WitnessAnswer, { id: string }>> {

@@ -7,7 +7,7 @@ import type { Server } from "../../server/server.ts";
 import { ENVOY_VERSIONS } from "../../types/envoy-versions.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { BUILD, CONSUL_VERSION, levelsText } from "../../version.ts";
+import { BUILD, CONSUL_VERSION, formatVersionsText } from "../../version.ts";
 
 /** The body of /v1/agent/self. */
 export function describeAgent(
@@ -92,7 +92,7 @@ export function statistics(agent: CountedAgent): UserMap<UserMap> {
         ["version", CONSUL_VERSION],
         ["version_metadata", ""],
         ["proconsul", BUILD],
-        ["levels", levelsText()],
+        ["levels", formatVersionsText()],
       ]),
     ],
     [
@@ -136,7 +136,7 @@ function serverSection(config: AgentConfig, server: Server, datacenters: number)
     ["known_datacenters", datacenters],
     ["leader", server.leading],
     ["leader_addr", leader],
-    ["level", server.state.level],
+    ["level", server.state.formatVersion],
     ["server", true],
   ]);
 }

@@ -1,6 +1,6 @@
 // `version`: prints the program and protocol versions.
 import { stringifyJson } from "../../util/json.ts";
-import { LEVELS, levelsText } from "../../version.ts";
+import { FORMAT_VERSIONS, formatVersionsText } from "../../version.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import type { VersionInfo } from "../io.ts";
@@ -20,7 +20,7 @@ export const version: Command = {
       const RPC = { Default: 2, Min: 2, Max: 3 };
       const own = { Version: core, Revision: revision, Prerelease: prerelease, BuildDate: buildDate };
       // Consul calls the field RPC; Protocol is an alias for compatibility.
-      const Level = { Min: LEVELS.min, Max: LEVELS.max };
+      const Level = { Min: FORMAT_VERSIONS.min, Max: FORMAT_VERSIONS.max };
       const facts = { ...own, RPC, Protocol: RPC, Level };
       call.print(stringifyJson(facts, true));
     } else throw new CliError(`Invalid format: ${format}`);
@@ -34,6 +34,6 @@ export function versionText({ version, revision, buildDate }: VersionInfo): stri
   if (revision !== "") lines.push(`Revision ${revision}`);
   if (buildDate !== "") lines.push(`Build Date ${buildDate}`);
   lines.push("Protocol 2 spoken by default, understands 2 to 3");
-  lines.push(`Level ${levelsText()} between servers`);
+  lines.push(`Level ${formatVersionsText()} between servers`);
   return lines.join("\n");
 }

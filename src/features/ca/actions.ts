@@ -25,7 +25,7 @@ export const caEnsure: AgentAction<null, void> = {
   run: async (agent) => void (await caOf(agent).authority.ensure()),
 };
 
-/** The trust domain that the CA will have. Unlike `readRoots`, it writes nothing, so the level stays. */
+/** The trust domain that the CA will have. Unlike `readRoots`, it writes nothing, so the format version stays. */
 export const caFirstTrustDomain: AgentAction<null, string> = {
   kind: "action",
   at: "server",

@@ -4,7 +4,7 @@ import { tokenHash } from "../../acl/hash.ts";
 import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { ServerPart } from "../../server/server-part.ts";
-import { ABSENCE, describedPurpose } from "../../state/before-level-4.ts";
+import { ABSENCE, describedPurpose } from "../../state/before-format-4.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";

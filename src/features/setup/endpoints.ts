@@ -145,7 +145,7 @@ export const invitationDelete: CommandEndpoint<string, true> = {
         },
       };
     }
-    // Below level 3 there is none, and the command would be refused for its level.
+    // Below format 3 there is none, and the command would be refused for its format version.
     if (!state.invitations().value.some(({ ID }) => ID === fold(String(id)))) throw refused(noInvitation(String(id)));
     return { command: { type: "invitation.delete", id }, reply: (result) => valueOf(result) as true };
   },

@@ -5,11 +5,11 @@ import { POLICY_TEMPLATES } from "../../acl/templates.ts";
 import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { ServerPart } from "../../server/server-part.ts";
-import { describedPurpose } from "../../state/before-level-4.ts";
+import { describedPurpose } from "../../state/before-format-4.ts";
 import type { Change } from "../../state/change.ts";
 import type { AclToken } from "../../types/acl.ts";
 import { uuid } from "../../util/bytes.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
+import { RECORDS_FORMAT } from "../../version.ts";
 
 /** The same in all datacenters. */
 export const GLOBAL_DNS_ACCESSOR = "00000000-0000-0000-0000-000000000053";
@@ -61,12 +61,12 @@ export class GlobalDnsToken implements ServerPart {
   }
 
   changed(changes: readonly Change[]): void {
-    const { level } = this.#agent.server.state;
+    const { formatVersion } = this.#agent.server.state;
     const matters = (change: Change): boolean => {
       if (change.table !== "aclTokens") return ["tokenPurposes", "federation", "migration"].includes(change.table);
       return (
         change.key === GLOBAL_DNS_ACCESSOR ||
-        (level < RECORDS_LEVEL && describedPurpose((change.after ?? change.before)!) !== null)
+        (formatVersion < RECORDS_FORMAT && describedPurpose((change.after ?? change.before)!) !== null)
       );
     };
     if (!changes.some(matters)) return;

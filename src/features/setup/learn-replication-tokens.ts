@@ -7,7 +7,7 @@ import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { Change } from "../../state/change.ts";
 import type { AclToken } from "../../types/acl.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
+import { RECORDS_FORMAT } from "../../version.ts";
 import { invitationList, replicationTokenShare } from "./endpoints.ts";
 import { workerTokens } from "./machine-tokens.ts";
 
@@ -27,7 +27,7 @@ export function learningReplicationTokens(agent: Agent): ServerPart {
   const { server, timers, log } = agent;
   let timer: Timer | null = null;
   const step = async (): Promise<void> => {
-    if (server.federation.isPrimary || server.state.level < RECORDS_LEVEL || server.state.isFrozen) return;
+    if (server.federation.isPrimary || server.state.formatVersion < RECORDS_FORMAT || server.state.isFrozen) return;
     await shareOwn(agent);
     if (server.leading) await copyWorkers(agent);
   };

@@ -31,7 +31,7 @@ export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
   isRepeatable: true,
   // Servers make the call, so it takes the node's right even if the node does not change.
   needs(args, state) {
-    checkCommand({ ...fieldsOf(args), datacenter: "", cluster: "" }, urlChecks.level);
+    checkCommand({ ...fieldsOf(args), datacenter: "", cluster: "" }, urlChecks.formatVersion);
     const onNode = nodeSpellings(state, URL_NODE).map((name) => toWrite("node", name));
     return [...serviceNeeds(state, URL_NODE, args.service), ...onNode];
   },
@@ -42,7 +42,7 @@ export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
     if (service.ID === "" || checks.length === 0 || !checks.every(isSound)) throw malformedCall();
     const isMigrating = state.migration !== null && state.migration.Phase !== "done";
     // A server on storage sleeps. Its own agent outlives everything already, and runs its checks in rounds.
-    if (state.isStored || state.level < urlChecks.level || cluster === undefined || isMigrating)
+    if (state.isStored || state.formatVersion < urlChecks.formatVersion || cluster === undefined || isMigrating)
       return { answer: "unable" };
     if (checks.some(({ check }) => isReserved(fold(check.CheckID)))) return { answer: "taken" };
     const isLarge = checks.some(({ spec }) => JSON.stringify(spec).length > SPEC_CHARS_MAX);

@@ -1,5 +1,5 @@
 // Admits the requests for ACL endpoints at a server, and sends those about global tokens on to the primary.
-import { ACL_LEVEL } from "../../acl/rights.ts";
+import { ACL_FORMAT } from "../../acl/rights.ts";
 import { aclsDisabled, type AclView } from "../../endpoint/acl/server-view.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
 import type { Answer } from "../../rpc/answer.ts";
@@ -38,7 +38,8 @@ export class AclRequests implements AclView {
   /** Returns the primary's answer, or null if this server answers. @throws OperationalError if ACLs are unavailable. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> | null {
     const { acl, server } = this.#host;
-    if (acl.enabled && server.state.level < ACL_LEVEL && !server.leading) return this.#afterCatchingUp(request);
+    if (acl.enabled && server.state.formatVersion < ACL_FORMAT && !server.leading)
+      return this.#afterCatchingUp(request);
     this.#admit();
     const { elsewhere } = this.#host.server.federation;
     if (elsewhere === null || this.hasTokens || request.endpoint.acl?.readsTokens !== true) return null;
@@ -73,7 +74,7 @@ export class AclRequests implements AclView {
     return Number(digits);
   }
 
-  /** A follower may not yet have applied the entry that raised the group's level. */
+  /** A follower may not yet have applied the entry that raised the group's format version. */
   async #afterCatchingUp<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     const { server } = this.#host;
     if (!(await server.reads.isCurrent(request.read.consistency))) throw noLeader();
@@ -84,7 +85,7 @@ export class AclRequests implements AclView {
   #admit(): void {
     const { acl, server } = this.#host;
     if (!acl.enabled) throw aclsDisabled();
-    if (server.state.level < ACL_LEVEL)
+    if (server.state.formatVersion < ACL_FORMAT)
       throw new OperationalError(
         "refused",
         "ACLs are not available yet: set acl.enabled on the leader, and start all servers",

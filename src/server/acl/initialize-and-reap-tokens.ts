@@ -45,7 +45,7 @@ export class AclDuties implements ServerPart {
   #isSetUpDue = false;
   #isWriting = false;
   /** The initial management token cannot be noted until the format version has risen. */
-  #awaitsLevel = false;
+  #awaitsFormat = false;
   #timer: Timer | null = null;
   #hold: { done: Promise<void>; release(): void; timer: Timer } | null = null;
 
@@ -88,13 +88,13 @@ export class AclDuties implements ServerPart {
 
   lost(): void {
     this.#isActive = false;
-    this.#awaitsLevel = false;
+    this.#awaitsFormat = false;
     this.#host.timers.cancel(this.#timer);
     this.#release();
   }
 
   commandDone(): void {
-    if (this.#awaitsLevel && this.#host.server.state.level >= initialTokens.level) this.#next();
+    if (this.#awaitsFormat && this.#host.server.state.formatVersion >= initialTokens.formatVersion) this.#next();
   }
 
   changed(changes: readonly Change[]): void {
@@ -179,10 +179,10 @@ export class AclDuties implements ServerPart {
     if (!this.#isSetUpDue) this.#release();
     const waitMs = (server.state.aclNextExpiry() ?? Infinity) - nowMs;
     const hash = this.#unnotedHash;
-    this.#awaitsLevel = hash !== "" && server.state.level < initialTokens.level;
+    this.#awaitsFormat = hash !== "" && server.state.formatVersion < initialTokens.formatVersion;
     if (waitMs <= 0) void this.#write({ type: "acl.token-reap", nowMs, limit: REAPED_AT_ONCE });
     else if (this.#isSetUpDue) void this.#write(this.#initialize(nowMs));
-    else if (hash !== "" && !this.#awaitsLevel) void this.#write({ type: "acl.note-initial-token", hash });
+    else if (hash !== "" && !this.#awaitsFormat) void this.#write({ type: "acl.note-initial-token", hash });
     // The timer wakes a sleeping server, whose `led` then finds the expired tokens.
     else if (waitMs < Infinity) this.#timer = timers.after(Math.min(waitMs, WAIT_MAX_MS), () => this.#next(), true);
   }

@@ -79,7 +79,7 @@ export class AccessRewrite {
     // The loader then reports the damage.
     if (this.#end !== null) return record;
     if (record.table === "header")
-      return (this.#header = { ...record, version: Math.max(record.version, this.#host.state.level) });
+      return (this.#header = { ...record, version: Math.max(record.version, this.#host.state.formatVersion) });
     if (record.table === "end") this.#end = record;
     else if (!isAccessRecord(record) || (record.table === "aclTokens" && this.#passes(record.record))) return record;
     else {
@@ -102,7 +102,7 @@ export class AccessRewrite {
     await this.#host.accessHold.begin();
     this.check();
     const { state } = this.#host;
-    if (state.level > header.version) throw interrupted();
+    if (state.formatVersion > header.version) throw interrupted();
     const { rows, report } = accessAfterRestore(state, this.#theirs, this.#request, this.#passed);
     this.report = report;
     const records: SnapshotRecord[] = [];

@@ -3,7 +3,7 @@ import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import { aclPageGet } from "../../endpoint/acl/replication.ts";
 import { configEntryList } from "../../endpoint/config-entries.ts";
 import { type AclPage, type AclRange, aclRowKey, type GlobalAclRow } from "../../state/acl/ranges.ts";
-import { haveOneOrigin } from "../../state/before-level-4.ts";
+import { haveOneOrigin } from "../../state/before-format-4.ts";
 import { sameRecord } from "../../state/deep-equal.ts";
 import { configKey } from "../../state/row-key.ts";
 import type { AclToken } from "../../types/acl.ts";

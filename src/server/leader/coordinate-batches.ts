@@ -48,7 +48,7 @@ export class CoordinateBatches {
       if (++this.#prompt <= PROMPT_MAX) return false;
     }
     // One malformed update would spoil its whole batch.
-    checkCommand(command, server.state.level);
+    checkCommand(command, server.state.formatVersion);
     this.#waiting.set(update.Node, update);
     if (this.#waiting.size === BATCH_MAX) this.#write();
     else this.#timer ??= timers.after(this.#periodEndMs - timers.now, () => this.#write());

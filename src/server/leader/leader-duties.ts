@@ -177,7 +177,7 @@ export class LeaderDuties implements ServerPart {
         this.sessions.remove(change.before.ID);
       }
     }
-    if (ended && this.#host.server.state.level < lockDelays.level)
+    if (ended && this.#host.server.state.formatVersion < lockDelays.formatVersion)
       this.#lockDelays.note(releasedLocks(changes), this.#host.platform.now());
   }
 }

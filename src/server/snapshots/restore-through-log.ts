@@ -117,7 +117,7 @@ async function* whole(snapshot: Sized): AsyncGenerator<Uint8Array> {
 export interface RestoreHost {
   readonly timers: Timers;
   readonly leading: boolean;
-  readonly state: { readonly level: number } & PresentKeys;
+  readonly state: { readonly formatVersion: number } & PresentKeys;
   write(part: RestorePart): Promise<unknown>;
 }
 
@@ -157,10 +157,10 @@ export class RestoreWriter {
         const bytes = "length" in snapshot ? (snapshot as Sized) : await gathered(snapshot);
         const savesMemory = isTight(memory, bytes.length);
         if (savesMemory && isForced !== true) checkRoom(memory, await restoreCost(timers, bytes, this.#host.state));
-        const { level, records } = await validateSnapshot(timers, bytes, (record) => {
+        const { formatVersion, records } = await validateSnapshot(timers, bytes, (record) => {
           if (savesMemory) borrowValue(record, this.#host.state);
         });
-        this.#needLevel(level);
+        this.#needFormat(formatVersion);
         const partBytes = bytes.length / records < LARGE_RECORD_BYTES ? PART_BYTES : LARGE_PART_BYTES;
         const logged = rewrite ? rewritten(timers, whole(bytes), rewrite) : whole(bytes);
         await this.#writeParts(savesMemory ? partsByFrame(logged) : partsOf(logged, partBytes), by, rewrite);
@@ -168,8 +168,8 @@ export class RestoreWriter {
         await stored.stage(
           timers,
           snapshot,
-          async (level) => {
-            this.#needLevel(level);
+          async (formatVersion) => {
+            this.#needFormat(formatVersion);
             await this.#writePart(0, true, new Uint8Array(0), by);
           },
           rewrite,
@@ -180,11 +180,11 @@ export class RestoreWriter {
     }
   }
 
-  #needLevel(level: number): void {
-    if (level > this.#host.state.level)
+  #needFormat(formatVersion: number): void {
+    if (formatVersion > this.#host.state.formatVersion)
       throw new OperationalError(
         "refused",
-        `the snapshot has format version ${level} and this datacenter's servers use format version ${this.#host.state.level}: ` +
+        `the snapshot has format version ${formatVersion} and this datacenter's servers use format version ${this.#host.state.formatVersion}: ` +
           'run "proconsul doctor" to see what holds them back',
       );
   }

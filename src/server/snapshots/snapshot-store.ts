@@ -123,7 +123,7 @@ export async function validateSnapshot(
   timers: Timers,
   snapshot: Chunks,
   checked?: (record: SnapshotRecord) => void,
-): Promise<{ level: number; records: number }> {
+): Promise<{ formatVersion: number; records: number }> {
   let records = 0;
   const decoder = new SnapshotDecoder((record) => {
     checkSnapshotRecord(record);
@@ -131,7 +131,7 @@ export async function validateSnapshot(
     records++;
   });
   await pushInTurns(decoder, snapshot, pacer(timers));
-  return { level: decoder.finish().store.level, records };
+  return { formatVersion: decoder.finish().store.formatVersion, records };
 }
 
 /** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */

@@ -19,7 +19,7 @@ import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import { seedOf } from "../../util/random.ts";
-import { LEVELS } from "../../version.ts";
+import { FORMAT_VERSIONS } from "../../version.ts";
 import { Consensus } from "../consensus/consensus.ts";
 import { WitnessOutbox } from "./witness-outbox.ts";
 import { RECOVERY_PATH } from "../group/quorum-recovery.ts";
@@ -235,7 +235,7 @@ export class Witness {
   async #obey(from: Peer, order: WitnessOrder): Promise<WitnessAnswer> {
     switch (order.type) {
       case "enlist":
-        return { id: await this.#enlist(order.cluster), level: LEVELS.max };
+        return { id: await this.#enlist(order.cluster), level: FORMAT_VERSIONS.max };
       case "wanted":
         this.#finish(from.id);
         return { snapshot: this.#wanting.has(from.id) ? await newestSnapshot(this.#options.platform.blobs) : null };

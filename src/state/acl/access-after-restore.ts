@@ -6,7 +6,7 @@ import { policyHash, roleHash } from "../../acl/hash.ts";
 import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
 import { quote } from "../../util/quote.ts";
-import { derivedPurposes, describedMark, haveOneOrigin, showsImport } from "../before-level-4.ts";
+import { derivedPurposes, describedMark, haveOneOrigin, showsImport } from "../before-format-4.ts";
 import { sameData } from "../deep-equal.ts";
 import { carriesLink, opensLink, outsideLinksOf } from "../outside-links.ts";
 import { fold } from "../row-key.ts";
@@ -170,7 +170,7 @@ function isFirstImport(state: StateStore, theirs: AccessRows, { isPrimary }: Acc
   return !isPrimary && isOtherLog;
 }
 
-/** The purposes of a snapshot's tokens, at any level. */
+/** The purposes of a snapshot's tokens, at any format version. */
 const purposesIn = ({ datacenterFacts, tokenPurposes, aclTokens, invitations }: AccessRows): TokenPurpose[] =>
   datacenterFacts.size > 0
     ? [...tokenPurposes.values()]
@@ -206,13 +206,13 @@ function withoutOthersLinks(state: StateStore, rows: AccessRows): AccessRows {
   return kept;
 }
 
-/** At level 4, the token that noted a saved recovery file is not missed. */
+/** At format 4, the token that noted a saved recovery file is not missed. */
 const withoutMarks = (rows: AccessRows): AccessRows =>
   rows.datacenterFacts.size > 0
     ? rows
     : { ...rows, aclTokens: new Map([...rows.aclTokens].filter(([, token]) => describedMark(token) === null)) };
 
-/** A bootstrap is never forgotten. Below level 4, a changed ModifyIndex tells `isFirstImport` of this import. */
+/** A bootstrap is never forgotten. Below format 4, a changed ModifyIndex tells `isFirstImport` of this import. */
 function markBootstrap(state: StateStore, rows: AccessRows, theirs: AccessRows): void {
   const ours = accessRows(state, ["aclBootstrap"]).aclBootstrap.get("");
   const mark = rows.aclBootstrap.get("") ?? ours ?? (rows.aclTokens.size > 1 ? theirs.aclBootstrap.get("") : undefined);

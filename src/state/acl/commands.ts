@@ -29,11 +29,14 @@ type Rule = Unindexed<AclBindingRule>;
  */
 type Acl<C extends { type: string }> = CommandDescriptor<C, string>;
 
-/** Adds the level and the receipt. `apply` returns the ID of the row, or "" if the command is not about one row. */
-function aclCommand<C extends { type: string }>(own: Omit<Acl<C>, "level">): Acl<C> {
+/**
+ * Adds the format version and the receipt. `apply` returns the ID of the row, or "" if the command is not about one
+ * row.
+ */
+function aclCommand<C extends { type: string }>(own: Omit<Acl<C>, "formatVersion">): Acl<C> {
   return {
     ...own,
-    level: 2,
+    formatVersion: 2,
     apply(tx, command, topics) {
       const outcome = own.apply(tx, command, topics);
       return typeof outcome === "string" ? `${own.type} ${outcome}` : outcome;

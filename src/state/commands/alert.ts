@@ -2,7 +2,7 @@
 // separate the two.
 
 import { integer, list, text } from "../../util/shape-check.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
+import { RECORDS_FORMAT } from "../../version.ts";
 import type { CommandDescriptor } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
 import { fold } from "../row-key.ts";
@@ -23,7 +23,7 @@ export interface AlertRecord {
 /** Writes alerts, and queues messages. A full queue drops its oldest ones. The result is their number. */
 export const alertRecordCommand: CommandDescriptor<AlertRecord, number> = {
   type: "alert.record",
-  level: 3,
+  formatVersion: 3,
   ignoresFreeze: true,
   metric: ["alert", "record"],
   fields: { alerts: list(alertForm), messages: list(messageForm) },
@@ -60,7 +60,7 @@ export const alertRecordCommand: CommandDescriptor<AlertRecord, number> = {
 /** Records that a service is to have no instances. A full table drops its oldest row. */
 export const alertRetireCommand: CommandDescriptor<{ type: "alert.retire"; service: string; nowMs: number }, true> = {
   type: "alert.retire",
-  level: RECORDS_LEVEL,
+  formatVersion: RECORDS_FORMAT,
   ignoresFreeze: true,
   metric: ["alert", "retire"],
   fields: { service: text, nowMs: integer },
@@ -93,7 +93,7 @@ export interface AlertSent {
 /** Records an attempt. The result is false if its messages have left the queue already. */
 export const alertSentCommand: CommandDescriptor<AlertSent, boolean> = {
   type: "alert.sent",
-  level: 3,
+  formatVersion: 3,
   ignoresFreeze: true,
   metric: ["alert", "sent"],
   fields: { receiver: text, through: text, outcome: text, attempts: integer, error: text },

@@ -3,7 +3,7 @@ import type { AutopilotConfig, Uint64, Unindexed } from "../../types/records.ts"
 import { nullable, uint64 } from "../../util/shape-check.ts";
 import type { CommandDescriptor } from "./descriptor.ts";
 import { sameRecord } from "../deep-equal.ts";
-import { autopilotForm, ENTERPRISE_LEVEL, enterpriseSettings } from "../tables/autopilot.ts";
+import { autopilotForm, ENTERPRISE_FORMAT, enterpriseSettings } from "../tables/autopilot.ts";
 
 interface AutopilotSet {
   type: "autopilot.set";
@@ -14,7 +14,7 @@ interface AutopilotSet {
 /** Writes the autopilot configuration. The result is false if `cas` is set and does not match an existing row. */
 export const autopilotSetCommand: CommandDescriptor<AutopilotSet, boolean> = {
   type: "autopilot.set",
-  level: 1,
+  formatVersion: 1,
   ignoresFreeze: true,
   metric: ["autopilot"],
   fields: { config: autopilotForm, cas: nullable(uint64) },
@@ -28,8 +28,8 @@ export const autopilotSetCommand: CommandDescriptor<AutopilotSet, boolean> = {
       MaxTrailingLogs: input.MaxTrailingLogs,
       MinQuorum: input.MinQuorum,
       ServerStabilizationTime: input.ServerStabilizationTime,
-      // In logs from below that level, they were dropped.
-      ...(tx.tables.level >= ENTERPRISE_LEVEL && enterpriseSettings(input)),
+      // In logs from below that format version, they were dropped.
+      ...(tx.tables.formatVersion >= ENTERPRISE_FORMAT && enterpriseSettings(input)),
       CreateIndex: before?.CreateIndex ?? tx.index,
       ModifyIndex: tx.index,
     };

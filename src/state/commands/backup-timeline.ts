@@ -8,7 +8,7 @@ import type { Transaction } from "./in-progress.ts";
 /** Sets the timeline's ID. The result is false if it already has one. */
 export const timelineStartCommand: CommandDescriptor<{ type: "timeline.start"; id: string }, boolean> = {
   type: "timeline.start",
-  level: 2,
+  formatVersion: 2,
   ignoresFreeze: true,
   metric: ["timeline", "start"],
   fields: { id: text },

@@ -15,7 +15,7 @@ interface CaSet {
 /** Replaces the CA if its ModifyIndex is `cas`, which is 0 if there is none. Otherwise the result is false. */
 export const caSetCommand: CommandDescriptor<CaSet, boolean> = {
   type: "ca.set",
-  level: 2,
+  formatVersion: 2,
   ignoresFreeze: true,
   metric: ["ca", "set"],
   fields: { authority: caForm, cas: integer },

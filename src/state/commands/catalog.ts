@@ -276,7 +276,7 @@ export interface CatalogRegister {
 /** Registers everything in the command, or refuses the whole command. */
 export const registerCommand: CommandDescriptor<CatalogRegister, true> = {
   type: "catalog.register",
-  level: 1,
+  formatVersion: 1,
   metric: ["register"],
   fields: { node: nodeForm, service: nullable(serviceForm), checks: list(checkForm), skipNodeUpdate: flag },
   apply(tx, { node, service, checks, skipNodeUpdate }) {
@@ -323,7 +323,7 @@ export interface CatalogDeregister {
  */
 export const deregisterCommand: CommandDescriptor<CatalogDeregister, true> = {
   type: "catalog.deregister",
-  level: 1,
+  formatVersion: 1,
   metric: ["deregister"],
   fields: { node: text, serviceId: text, checkId: text },
   apply(tx, { node, serviceId, checkId }) {

@@ -44,7 +44,7 @@ export interface ConfigSet {
 /** Writes an entry. Only the primary may. */
 export const configSetCommand: CommandDescriptor<ConfigSet, boolean> = {
   type: "config.set",
-  level: 1,
+  formatVersion: 1,
   metric: ["config_entry", "upsert"],
   fields: {
     // The other fields of an entry depend on its kind.
@@ -54,7 +54,7 @@ export const configSetCommand: CommandDescriptor<ConfigSet, boolean> = {
   apply(tx, { entry, cas }) {
     const outcome = notPrimary(tx) ?? configSet(tx, entry, cas);
     // Once the primary has moved, the datacenters are known to be joined.
-    const isFirst = tx.tables.level >= ownEntries.level && tx.tables.ownEntries.record === null;
+    const isFirst = tx.tables.formatVersion >= ownEntries.formatVersion && tx.tables.ownEntries.record === null;
     if (outcome === true && isFirst && (tx.tables.federation.record?.Primary ?? null) === null)
       tx.write({ table: "ownEntries", key: "", before: null, after: { SinceIndex: tx.index } });
     return outcome;
@@ -71,7 +71,7 @@ export interface ConfigDelete {
 /** Deletes an entry. Only the primary may. */
 export const configDeleteCommand: CommandDescriptor<ConfigDelete, boolean> = {
   type: "config.delete",
-  level: 1,
+  formatVersion: 1,
   metric: ["config_entry", "delete"],
   fields: { kind: text, name: text, cas: nullable(uint64) },
   apply: (tx, { kind, name, cas }) => notPrimary(tx) ?? configDelete(tx, kind, name, cas),

@@ -12,7 +12,7 @@ import type { Transaction } from "./in-progress.ts";
 /** Applies each update whose node is in the catalog and whose numbers are all finite. */
 export const coordinateCommand: CommandDescriptor<{ type: "coordinate.update"; updates: NodeCoordinate[] }, true> = {
   type: "coordinate.update",
-  level: 1,
+  formatVersion: 1,
   metric: ["coordinate.batch-update"],
   fields: { updates: list(coordinateForm) },
   apply(tx, { updates }) {

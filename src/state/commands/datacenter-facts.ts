@@ -1,14 +1,14 @@
 // The command that writes the facts about this datacenter.
 
 import { optional, text } from "../../util/shape-check.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
+import { RECORDS_FORMAT } from "../../version.ts";
 import { type CommandDescriptor, refuse } from "./descriptor.ts";
 import { type SavedMark, savedMarkForm } from "../tables/datacenter-facts.ts";
 
 /** Sets the given facts. The ID is set only once. */
 export const factsSetCommand: CommandDescriptor<{ type: "setup.set-facts"; id?: string; saved?: SavedMark }, true> = {
   type: "setup.set-facts",
-  level: RECORDS_LEVEL,
+  formatVersion: RECORDS_FORMAT,
   metric: ["setup", "set-facts"],
   fields: { id: optional(text), saved: optional(savedMarkForm) },
   apply(tx, { id = "", saved }) {

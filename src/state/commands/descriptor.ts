@@ -10,10 +10,16 @@ import type { Transaction } from "./in-progress.ts";
 export interface CommandDescriptor<C extends { type: string }, Value> {
   /** The tag of the command in the log. It must never change after a release. */
   readonly type: C["type"];
-  /** The group level that introduced the command (`LEVELS` in version.ts). Below that level it is not proposed. */
-  readonly level: number;
-  /** Set if later levels have added to the command. Returns the level that this one needs, whatever its form. */
-  levelOf?(command: C): number;
+  /**
+   * The group format version that introduced the command (`FORMAT_VERSIONS` in version.ts). Below that format version
+   * it is not proposed.
+   */
+  readonly formatVersion: number;
+  /**
+   * Set if later format versions have added to the command. Returns the format version that this one needs, whatever
+   * its form.
+   */
+  formatVersionOf?(command: C): number;
   /** Set if the command concerns the servers themselves, so that a frozen store still applies it. */
   readonly ignoresFreeze?: true;
   /** Set if the command is part of an import that can replace the rows of any table, including tokens. */

@@ -39,7 +39,7 @@ interface FederationSet {
 /** Updates the federation row. The result is false if nothing changed. */
 export const federationSetCommand: CommandDescriptor<FederationSet, boolean> = {
   type: "federation.set",
-  level: 1,
+  formatVersion: 1,
   ignoresFreeze: true,
   metric: ["federation"],
   fields: {
@@ -129,7 +129,7 @@ const configChangeForm = oneOf<ConfigSet | ConfigDelete, "type">("type", {
  */
 export const replicateCommand: CommandDescriptor<Replicate, boolean> = {
   type: "replicate",
-  level: 1,
+  formatVersion: 1,
   metric: ["replicate"],
   fields: { epoch: integer, commands: list(configChangeForm), primary: nullable(primaryForm) },
   apply(tx, { epoch, commands, primary }, topics) {

@@ -1,5 +1,5 @@
 // Remembers the starts of dropped idempotency keys, so that no repeat of their writes looks new. See "Idempotency keys"
-// in ../DESIGN.md. All of this decides what a command does, so it can change only with the level.
+// in ../DESIGN.md. All of this decides what a command does, so it can change only with the format version.
 
 import type { Tables } from "../tables.ts";
 import { forgottenStarts, type Span } from "../tables/forgotten-starts.ts";
@@ -38,7 +38,7 @@ export const usedStarts = (tables: Tables): Span[] =>
 export function forgetStarts(tx: Transaction, spans: readonly Span[]): void {
   const { tables } = tx;
   if (spans.length === 0) return;
-  if (tables.level >= forgottenStarts.level) {
+  if (tables.formatVersion >= forgottenStarts.formatVersion) {
     const before = tables.forgottenStarts.record;
     const all = joined([...(before?.Spans ?? []), ...spans]);
     // A restore has no time, so it could close the gap that holds the present. It leaves that to the next sweep.

@@ -4,7 +4,7 @@
 
 import { OperationalError } from "../../types/error.ts";
 import { oneOf } from "../../util/shape-check.ts";
-import { IDEMPOTENCY_LEVEL } from "../../version.ts";
+import { IDEMPOTENCY_FORMAT } from "../../version.ts";
 import { type Command, COMMANDS } from "../command.ts";
 import { idempotencyKeyForm } from "./idempotency.ts";
 
@@ -15,15 +15,16 @@ const form = oneOf<{ type: string }, "type">(
 
 /**
  * Checks that every server can apply a command.
- * @param level the group's level. A server stops at a command that it does not know, again on each restart.
+ * @param format version the group's format version. A server stops at a command that it does not know, again on each
+ *   restart.
  * @throws OperationalError `invalid-request`, naming the field, if the command is malformed; `refused` if it needs a
- * higher level.
+ * higher format version.
  */
-export function checkCommand(command: Command, level: number): void {
+export function checkCommand(command: Command, formatVersion: number): void {
   const descriptor = COMMANDS.get(command.type);
   const { idempotency } = command;
-  const needed = descriptor?.levelOf?.(command) ?? descriptor?.level ?? 1;
-  if (needed > level || (idempotency !== undefined && IDEMPOTENCY_LEVEL > level))
+  const needed = descriptor?.formatVersionOf?.(command) ?? descriptor?.formatVersion ?? 1;
+  if (needed > formatVersion || (idempotency !== undefined && IDEMPOTENCY_FORMAT > formatVersion))
     throw new OperationalError(
       "refused",
       `some servers of this datacenter run a version that does not know ${command.type}: upgrade all of them first`,

@@ -3,7 +3,7 @@
 import type { FullKeys } from "../../types/full-keys.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { type Form, integer, nullable, optional, record, text } from "../../util/shape-check.ts";
-import { IDEMPOTENCY_LEVEL } from "../../version.ts";
+import { IDEMPOTENCY_FORMAT } from "../../version.ts";
 import type { Tables } from "../tables.ts";
 import { forgottenStarts, type Span } from "../tables/forgotten-starts.ts";
 import { KEPT_MS, type KeptResult, type KeptWrite, needsForm, type Share } from "../tables/idempotency-keys.ts";
@@ -12,7 +12,7 @@ import { firstFreeStart, forgetStarts, startsOf } from "./forgotten-starts.ts";
 import type { Transaction } from "./in-progress.ts";
 import type { TxnOutcome } from "./txn.ts";
 
-// These decide what a command does, so they can change only with the level.
+// These decide what a command does, so they can change only with the format version.
 /** The most keys that a store holds. */
 export const KEYS_MAX = 65_536;
 const BYTES_MAX = 16 * 1024 * 1024;
@@ -63,8 +63,8 @@ export type KeyedResult = ({ verdict: "honoured" | "replayed" | "ignored"; resul
 const NO_SHARE: Share = { keys: 0, bytes: 0 };
 
 /** Whether the owner may add this much to the table. */
-function hasRoom({ idempotencyKeys: { total, shares }, level }: Tables, owner: string, more: Share): boolean {
-  const own = level >= forgottenStarts.level ? (shares.get(owner) ?? NO_SHARE) : null;
+function hasRoom({ idempotencyKeys: { total, shares }, formatVersion }: Tables, owner: string, more: Share): boolean {
+  const own = formatVersion >= forgottenStarts.formatVersion ? (shares.get(owner) ?? NO_SHARE) : null;
   const fits = (unit: keyof Share, max: number): boolean =>
     more[unit] <= 0 || (own === null ? 0 : own[unit] + more[unit]) <= HELD_PER_FREE * (max - total[unit] - more[unit]);
   return fits("keys", KEYS_MAX) && fits("bytes", BYTES_MAX);
@@ -128,7 +128,7 @@ export function applyOnce(tx: Transaction, key: IdempotencyKey, apply: () => Kep
     Bytes: bytes,
     ...(needs && { Needs: needs }),
   };
-  if (tables.level >= forgottenStarts.level) {
+  if (tables.formatVersion >= forgottenStarts.formatVersion) {
     if (owner !== "") after.Owner = owner;
     if (startMs !== null) noteStart(tx, before, after, startMs);
   }
@@ -186,7 +186,7 @@ export const idempotencyAnswerCommand: CommandDescriptor<
   LeaderAnswer
 > = {
   type: "idempotency.answer",
-  level: IDEMPOTENCY_LEVEL,
+  formatVersion: IDEMPOTENCY_FORMAT,
   metric: ["idempotency", "answer"],
   fields: { answer: (answer) => (typeof answer === "boolean" || answer?.Results === null ? null : "") },
   apply: (_tx, { answer }) => answer,
@@ -195,7 +195,7 @@ export const idempotencyAnswerCommand: CommandDescriptor<
 /** Drops up to `limit` results whose time is over. The result is their number. */
 export const idempotencyExpireCommand: CommandDescriptor<{ type: "idempotency.expire"; limit: number }, number> = {
   type: "idempotency.expire",
-  level: IDEMPOTENCY_LEVEL,
+  formatVersion: IDEMPOTENCY_FORMAT,
   ignoresFreeze: true,
   metric: ["idempotency", "expire"],
   fields: { limit: integer },

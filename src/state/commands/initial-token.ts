@@ -16,7 +16,7 @@ export function putInitialTokens(tx: Transaction, rows: readonly InitialToken[])
 
 /** Call it for each token that is deleted. */
 export function initialTokenDeleted(tx: Transaction, secret: string): void {
-  if (tx.tables.level < initialTokens.level) return;
+  if (tx.tables.formatVersion < initialTokens.formatVersion) return;
   const SecretHash = secretHash(secret);
   if (tx.tables.initialTokens.records.has(SecretHash)) putInitialTokens(tx, [{ SecretHash, IsDeleted: true }]);
 }
@@ -24,7 +24,7 @@ export function initialTokenDeleted(tx: Transaction, secret: string): void {
 /** Notes that a server is configured with this secret. The leader that later deletes its token may not be. */
 export const noteInitialTokenCommand: CommandDescriptor<{ type: "acl.note-initial-token"; hash: string }, true> = {
   type: "acl.note-initial-token",
-  level: initialTokens.level,
+  formatVersion: initialTokens.formatVersion,
   metric: ["acl", "note-initial-token"],
   fields: { hash: text },
   apply(tx, { hash }) {

@@ -25,7 +25,7 @@ export const invitationCreateCommand: CommandDescriptor<
   true
 > = {
   type: "invitation.create",
-  level: 3,
+  formatVersion: 3,
   metric: ["invitation", "create"],
   fields: { invitation: invitationForm },
   apply(tx, { invitation }) {
@@ -52,7 +52,7 @@ export const invitationCreateCommand: CommandDescriptor<
 /** Deletes an invitation. The tokens that it gave out stay. */
 export const invitationDeleteCommand: CommandDescriptor<{ type: "invitation.delete"; id: string }, true> = {
   type: "invitation.delete",
-  level: 3,
+  formatVersion: 3,
   metric: ["invitation", "delete"],
   fields: { id: text },
   apply(tx, { id }) {
@@ -120,7 +120,7 @@ interface InvitationUseCommand extends Joiner {
 /** Spends one use and creates the tokens. The result is their accessors, or those of the same machine's earlier use. */
 export const invitationUseCommand: CommandDescriptor<InvitationUseCommand, readonly string[]> = {
   type: "invitation.use",
-  level: 3,
+  formatVersion: 3,
   metric: ["invitation", "use"],
   fields: { secretHash: text, node: text, keyHash: text, nowMs: integer, tokens: list(aclTokenForm) },
   apply(tx, command) {

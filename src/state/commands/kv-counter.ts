@@ -3,7 +3,7 @@
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry, Uint64 } from "../../types/records.ts";
 import { text, utf8 } from "../../util/bytes.ts";
-import { CLUSTER_ID_LEVEL } from "../../version.ts";
+import { CLUSTER_ID_FORMAT } from "../../version.ts";
 import { type Refusal, refuse } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
 import { deadlineAfter } from "./kv-expiry.ts";
@@ -38,7 +38,7 @@ export function kvIncrement(
   if (count === null) return failure("its value is not a decimal integer within ±(2^53 - 1)");
   if (!Number.isSafeInteger(count + by)) return failure("the sum would not be within ±(2^53 - 1)");
   const value = utf8(String(count + by));
-  const takesTtl = before === null || (before.Session === undefined && tx.tables.level >= CLUSTER_ID_LEVEL);
+  const takesTtl = before === null || (before.Session === undefined && tx.tables.formatVersion >= CLUSTER_ID_FORMAT);
   const deadline = before?.ExpiresAtMs ?? (takesTtl && ttlMs !== undefined ? deadlineAfter(tx, ttlMs) : undefined);
   return kvSet(tx, key, value, before?.Flags ?? flags, deadline);
 }

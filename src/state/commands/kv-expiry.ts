@@ -3,7 +3,7 @@
 import type { KVEntry, Uint64 } from "../../types/records.ts";
 import { type Form, integer, optional, uint64 } from "../../util/shape-check.ts";
 import { isTtlMs } from "../../util/ttl.ts";
-import { EXPIRY_LEVEL } from "../../version.ts";
+import { EXPIRY_FORMAT } from "../../version.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
 import { DEADLINE_MS_MAX } from "../kv-deadlines.ts";
@@ -43,7 +43,7 @@ interface KVSetExpiring extends KVWrite {
 /** Sets a key with a deadline. The result is that deadline, or false if `index` does not match. */
 export const kvSetExpiringCommand: CommandDescriptor<KVSetExpiring, number | false> = {
   type: "kv.set-expiring",
-  level: EXPIRY_LEVEL,
+  formatVersion: EXPIRY_FORMAT,
   metric: ["kvs", "set-expiring"],
   fields: { ...KV_WRITE_FIELDS, ttlMs: ttlForm, index: optional(uint64) },
   apply(tx, command) {
@@ -55,7 +55,7 @@ export const kvSetExpiringCommand: CommandDescriptor<KVSetExpiring, number | fal
 /** Deletes up to `limit` overdue keys, earliest first. Large values count as several. The result is their number. */
 export const kvExpireCommand: CommandDescriptor<{ type: "kv.expire"; limit: number }, number> = {
   type: "kv.expire",
-  level: EXPIRY_LEVEL,
+  formatVersion: EXPIRY_FORMAT,
   metric: ["kvs", "expire"],
   fields: { limit: integer },
   apply(tx, { limit }) {

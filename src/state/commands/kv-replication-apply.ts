@@ -63,7 +63,7 @@ export interface KVReplicated {
 /** Applies the versions and records the link's position. The result is false if the link changed in the meantime. */
 export const kvReplicateCommand: CommandDescriptor<KVReplicate, KVReplicated | false> = {
   type: "kv.replicate",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "replicate"],
   fields: {
     link: text,
@@ -163,7 +163,7 @@ function keep(tx: Transaction, key: string, { Ms, Origin, Seen }: Version): void
 /** Removes the stamps of keys deleted before `beforeMs`. The result is how many it removed. */
 export const kvForgetCommand: CommandDescriptor<{ type: "kv.forget"; beforeMs: number }, number> = {
   type: "kv.forget",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "forget"],
   fields: { beforeMs: number },
   apply(tx, { beforeMs }) {

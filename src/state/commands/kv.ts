@@ -201,7 +201,7 @@ const isWritten = (outcome: KVEntry | null | Refusal): boolean | Refusal =>
 /** Sets a key. */
 export const kvSetCommand: CommandDescriptor<{ type: "kv.set" } & KVWrite, true> = {
   type: "kv.set",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "set"],
   fields: KV_WRITE_FIELDS,
   apply(tx, { key, value, flags }) {
@@ -213,7 +213,7 @@ export const kvSetCommand: CommandDescriptor<{ type: "kv.set" } & KVWrite, true>
 /** Sets only if the entry's ModifyIndex is `index`; 0 means only if there is no entry. */
 export const kvCasCommand: CommandDescriptor<{ type: "kv.cas"; index: Uint64 } & KVWrite, boolean> = {
   type: "kv.cas",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "cas"],
   fields: { ...KV_WRITE_FIELDS, index: uint64 },
   apply: (tx, { key, value, flags, index }) => kvCas(tx, key, value, flags, index) !== null,
@@ -228,7 +228,7 @@ interface KVLock extends KVWrite {
 /** Acquires a lock and sets its key. */
 export const kvLockCommand: CommandDescriptor<KVLock, boolean> = {
   type: "kv.lock",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "lock"],
   fields: { ...KV_WRITE_FIELDS, session: text, seen: seenForm },
   apply: (tx, { key, value, flags, session, seen }) => isWritten(kvLock(tx, key, value, flags, session, seen)),
@@ -237,7 +237,7 @@ export const kvLockCommand: CommandDescriptor<KVLock, boolean> = {
 /** Releases a lock and sets its key. */
 export const kvUnlockCommand: CommandDescriptor<{ type: "kv.unlock"; session: string } & KVWrite, boolean> = {
   type: "kv.unlock",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "unlock"],
   fields: { ...KV_WRITE_FIELDS, session: text },
   apply: (tx, { key, value, flags, session }) => isWritten(kvUnlock(tx, key, value, flags, session)),
@@ -246,7 +246,7 @@ export const kvUnlockCommand: CommandDescriptor<{ type: "kv.unlock"; session: st
 /** Deletes a key if it exists. */
 export const kvDeleteCommand: CommandDescriptor<{ type: "kv.delete"; key: string }, true> = {
   type: "kv.delete",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "delete"],
   fields: { key: text },
   apply(tx, { key }) {
@@ -258,7 +258,7 @@ export const kvDeleteCommand: CommandDescriptor<{ type: "kv.delete"; key: string
 /** Deletes only if the ModifyIndex is `index`, so 0 never deletes. The result is true if there is no entry. */
 export const kvDeleteCasCommand: CommandDescriptor<{ type: "kv.delete-cas"; key: string; index: Uint64 }, boolean> = {
   type: "kv.delete-cas",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "delete-cas"],
   fields: { key: text, index: uint64 },
   apply: (tx, { key, index }) => kvDeleteCas(tx, key, index),
@@ -275,7 +275,7 @@ interface KVDeleteTree {
 /** Deletes every key that begins with `prefix`. The result is false if more keys may remain. */
 export const kvDeleteTreeCommand: CommandDescriptor<KVDeleteTree, boolean> = {
   type: "kv.delete-tree",
-  level: 1,
+  formatVersion: 1,
   metric: ["kvs", "delete-tree"],
   fields: { prefix: text, limit: optional(integer) },
   apply: (tx, { prefix, limit }) => kvDeleteTree(tx, prefix, limit),

@@ -28,7 +28,7 @@ export { timelineStartCommand } from "./backup-timeline.ts";
 export { txnCommand } from "./txn.ts";
 export { inviteWorkerCommand, noteReplicationTokenCommand } from "./replication-token.ts";
 export { countAbsenceCommand } from "./token-purpose.ts";
-export { levelSetCommand } from "./format-version.ts";
+export { formatVersionSetCommand } from "./format-version.ts";
 export { tombstoneReapCommand } from "./tombstone.ts";
 export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";
 export { idempotencyAnswerCommand, idempotencyExpireCommand } from "./idempotency.ts";

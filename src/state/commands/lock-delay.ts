@@ -64,7 +64,7 @@ interface LockDelayCheckpoint {
 /** Writes what is left of some delays, and removes those that are over. */
 export const lockDelayCheckpointCommand: CommandDescriptor<LockDelayCheckpoint, true> = {
   type: "lock-delay.checkpoint",
-  level: lockDelays.level,
+  formatVersion: lockDelays.formatVersion,
   ignoresFreeze: true,
   metric: ["lock_delay", "checkpoint"],
   fields: { delays: list(record({ id: text, remainingMs: integer })) },

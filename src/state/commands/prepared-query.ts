@@ -12,7 +12,7 @@ import type { Transaction } from "./in-progress.ts";
 /** Creates a query or replaces the one with its ID. The result is that ID. */
 export const querySetCommand: CommandDescriptor<{ type: "query.set"; query: Unindexed<PreparedQuery> }, string> = {
   type: "query.set",
-  level: 1,
+  formatVersion: 1,
   metric: ["prepared-query", "upsert"],
   fields: { query: queryForm },
   apply(tx, { query: input }) {
@@ -60,7 +60,7 @@ export function queryRemove(tx: Transaction, query: PreparedQuery): void {
 /** Removes the query with this ID, if there is one. */
 export const queryDeleteCommand: CommandDescriptor<{ type: "query.delete"; id: string }, true> = {
   type: "query.delete",
-  level: 1,
+  formatVersion: 1,
   metric: ["prepared-query", "delete"],
   fields: { id: text },
   apply(tx, { id }) {

@@ -3,7 +3,7 @@
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { text } from "../../util/shape-check.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
+import { RECORDS_FORMAT } from "../../version.ts";
 import { tokenSet } from "../acl/tokens.ts";
 import { type CommandDescriptor, isRefusal } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
@@ -41,7 +41,7 @@ export const noteReplicationTokenCommand: CommandDescriptor<
   boolean
 > = {
   type: "setup.note-replication-token",
-  level: RECORDS_LEVEL,
+  formatVersion: RECORDS_FORMAT,
   metric: ["setup", "note-replication-token"],
   fields: { id: text, datacenter: text, address: text },
   apply: (tx, command) => note(tx, command.id, command),
@@ -53,7 +53,7 @@ export const inviteWorkerCommand: CommandDescriptor<
   boolean
 > = {
   type: "setup.invite-worker",
-  level: RECORDS_LEVEL,
+  formatVersion: RECORDS_FORMAT,
   metric: ["setup", "invite-worker"],
   fields: { token: aclTokenForm, datacenter: text, address: text },
   apply(tx, command) {

@@ -3,7 +3,7 @@
 
 import type { HealthCheck, Session, Unindexed } from "../../types/records.ts";
 import { text } from "../../util/shape-check.ts";
-import { OUTLIVING_LEVEL, STRICT_TTL_LEVEL } from "../../version.ts";
+import { OUTLIVING_FORMAT, STRICT_TTL_FORMAT } from "../../version.ts";
 import { writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./descriptor.ts";
 import { sameRecord } from "../deep-equal.ts";
@@ -17,7 +17,7 @@ import type { Transaction } from "./in-progress.ts";
 export const sessionCreateCommand: CommandDescriptor<{ type: "session.create"; session: Unindexed<Session> }, string> =
   {
     type: "session.create",
-    level: 1,
+    formatVersion: 1,
     metric: ["session", "create"],
     fields: { session: sessionForm },
     apply: (tx, { session }) => sessionCreate(tx, session) ?? session.ID,
@@ -26,7 +26,7 @@ export const sessionCreateCommand: CommandDescriptor<{ type: "session.create"; s
 /** Queues a session for invalidation by `endSessions`. An unknown ID is a no-op. */
 export const sessionDestroyCommand: CommandDescriptor<{ type: "session.destroy"; id: string }, true> = {
   type: "session.destroy",
-  level: 1,
+  formatVersion: 1,
   metric: ["session", "destroy"],
   fields: { id: text },
   apply(tx, { id }) {
@@ -38,7 +38,7 @@ export const sessionDestroyCommand: CommandDescriptor<{ type: "session.destroy";
 /** Like `session.destroy`, for a strict TTL that has run out. The holder knows that, so its locks get no delay. */
 export const sessionExpireCommand: CommandDescriptor<{ type: "session.expire"; id: string }, true> = {
   type: "session.expire",
-  level: STRICT_TTL_LEVEL,
+  formatVersion: STRICT_TTL_FORMAT,
   metric: ["session", "destroy"],
   fields: { id: text },
   apply(tx, { id }) {
@@ -55,8 +55,8 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
   if (!isKeyPart(input.ID) || !isKeyPart(input.Node) || !ids.every(isKeyPart)) {
     return { code: "invalid-request", message: "Invalid session: a name must not contain a NUL character" };
   }
-  // Logs from below that level may have the field, which was ignored then.
-  const outlivesNode = input.OutlivesNode === true && tx.tables.level >= OUTLIVING_LEVEL;
+  // Logs from below that format version may have the field, which was ignored then.
+  const outlivesNode = input.OutlivesNode === true && tx.tables.formatVersion >= OUTLIVING_FORMAT;
   if (!outlivesNode && nodes.get(input.Node) === undefined)
     return { code: "refused", message: "Missing node registration" };
   const existing = sessions.get(input.ID);
@@ -84,7 +84,7 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
     ServiceChecks: input.ServiceChecks,
     ...(outlivesNode && { OutlivesNode: true }),
     // A leader of 0.7.0 may put the field in the log, and ignores it.
-    ...(input.StrictTTL === true && tx.tables.level >= STRICT_TTL_LEVEL && { StrictTTL: true }),
+    ...(input.StrictTTL === true && tx.tables.formatVersion >= STRICT_TTL_FORMAT && { StrictTTL: true }),
     CreateIndex: tx.index,
     ModifyIndex: tx.index,
   };

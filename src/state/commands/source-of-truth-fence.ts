@@ -58,7 +58,7 @@ export type CopiedRow = readonly [table: string, key: string, row: object | null
 const copiedRowForm: Form<CopiedRow> = ([name, key, row]) => {
   const table = TABLE_BY_NAME.get(name);
   if (table === undefined || !COPIED_TABLES.includes(table.name) || typeof key !== "string") return "";
-  // Consul has no deadlines, and servers below their level would hash such a row differently.
+  // Consul has no deadlines, and servers below their format version would hash such a row differently.
   if (name === "kv" && (row as { ExpiresAtMs?: unknown } | null)?.ExpiresAtMs !== undefined) return "";
   return row === null ? null : (table.form(row) ?? (table.key(row) === key ? null : ""));
 };
@@ -76,7 +76,7 @@ interface MigrationSet {
 /** Replaces the state of the migration from Consul. The result is false unless its epoch is still `epoch`. */
 export const migrationSetCommand: CommandDescriptor<MigrationSet, boolean> = {
   type: "migration.set",
-  level: 2,
+  formatVersion: 2,
   ignoresFreeze: true,
   importsRows: true,
   metric: ["migration", "set"],
@@ -107,7 +107,7 @@ interface MigrationCopy {
 /** Writes rows from Consul exactly as given, with their own indexes. The result is false if the epoch has changed. */
 export const migrationCopyCommand: CommandDescriptor<MigrationCopy, boolean> = {
   type: "migration.copy",
-  level: 2,
+  formatVersion: 2,
   ignoresFreeze: true,
   importsRows: true,
   metric: ["migration", "copy"],

@@ -3,8 +3,8 @@
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { integer, text } from "../../util/shape-check.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
-import { describedPurpose } from "../before-level-4.ts";
+import { RECORDS_FORMAT } from "../../version.ts";
+import { describedPurpose } from "../before-format-4.ts";
 import type { CommandDescriptor } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
 import { fold } from "../row-key.ts";
@@ -12,7 +12,7 @@ import type { TokenPurpose } from "../tables/token-purposes.ts";
 
 /** Writes a token's row, or with null deletes it. */
 export function setPurpose(tx: Transaction, accessor: string, after: TokenPurpose | null): void {
-  if (tx.tables.level < RECORDS_LEVEL) return;
+  if (tx.tables.formatVersion < RECORDS_FORMAT) return;
   const key = fold(accessor);
   const before = tx.tables.tokenPurposes.records.get(key) ?? null;
   if (before !== null || after !== null) tx.write({ table: "tokenPurposes", key, before, after });
@@ -30,7 +30,7 @@ export const isBeforeLockOut = (
 
 /** Records what a new token is for. @param isCopy whether it comes from the primary */
 export function tokenCreated(tx: Transaction, token: Unindexed<AclToken>, isCopy: boolean): void {
-  if (tx.tables.level < RECORDS_LEVEL) return;
+  if (tx.tables.formatVersion < RECORDS_FORMAT) return;
   const { tokenPurposes, aclTokens } = tx.tables;
   const purpose = describedPurpose(token);
   // A secondary copies tokens in any order, so there only their times tell which came first.
@@ -52,7 +52,7 @@ export const countAbsenceCommand: CommandDescriptor<
   boolean
 > = {
   type: "setup.count-absence",
-  level: RECORDS_LEVEL,
+  formatVersion: RECORDS_FORMAT,
   metric: ["setup", "count-absence"],
   fields: { id: text, days: integer, countedOn: text },
   apply(tx, { id, days, countedOn }) {

@@ -12,7 +12,7 @@ interface TombstoneReap {
 /** Removes the tombstones up to `index`, which the leader found old enough. The result is their number. */
 export const tombstoneReapCommand: CommandDescriptor<TombstoneReap, number> = {
   type: "tombstone.reap",
-  level: 1,
+  formatVersion: 1,
   ignoresFreeze: true,
   metric: ["tombstone", "reap"],
   fields: { index: integer, limit: optional(integer) },

@@ -6,7 +6,7 @@ import type { KeyFields } from "../../types/key-fields.ts";
 import { type AddedKVVerb, isAddedVerb, type TxnCatalogVerb, type TxnKVVerb } from "../../types/txn-verbs.ts";
 import type { HealthCheck, Indexed, KVEntry, Node, NodeService, Uint64, Unindexed } from "../../types/records.ts";
 import { integer, list, oneOf, optional, text, uint64 } from "../../util/shape-check.ts";
-import { EXPIRY_LEVEL } from "../../version.ts";
+import { EXPIRY_FORMAT } from "../../version.ts";
 import { checkDelete, ensureCheck, ensureNode, ensureService, nodeDelete, serviceDelete } from "./catalog.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./descriptor.ts";
 import { kvIncrement } from "./kv-counter.ts";
@@ -99,17 +99,17 @@ const operationForm = oneOf<TxnOperation, "kind">("kind", {
   check: { verb: text, check: checkForm, index: uint64 },
 });
 
-/** The level that a transaction needs. The operations may be malformed. */
-const txnLevel = (operations: readonly TxnOperation[]): number =>
+/** The format version that a transaction needs. The operations may be malformed. */
+const txnFormat = (operations: readonly TxnOperation[]): number =>
   Array.isArray(operations) && operations.some((each) => each?.kind === "kv" && isAddedVerb(each.verb))
-    ? EXPIRY_LEVEL
+    ? EXPIRY_FORMAT
     : 1;
 
 /** Applies all operations or none. */
 export const txnCommand: CommandDescriptor<{ type: "txn"; operations: TxnOperation[] }, TxnOutcome> = {
   type: "txn",
-  level: 1,
-  levelOf: ({ operations }) => txnLevel(operations),
+  formatVersion: 1,
+  formatVersionOf: ({ operations }) => txnFormat(operations),
   metric: ["txn"],
   fields: { operations: list(operationForm) },
   apply(tx, { operations }) {
@@ -196,8 +196,8 @@ function written(outcome: KVEntry | null | Refusal, failure: string): Outcome {
 function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
   const { key, value, flags, index, session, seen } = operation;
   if (operation.verb === "set") return [shown(kvSet(tx, key, value, flags), null)];
-  // In logs from below that level, the verb was unknown.
-  if (isAddedVerb(operation.verb) && tx.tables.level >= EXPIRY_LEVEL) return runAddedVerb(tx, operation);
+  // In logs from below that format version, the verb was unknown.
+  if (isAddedVerb(operation.verb) && tx.tables.formatVersion >= EXPIRY_FORMAT) return runAddedVerb(tx, operation);
   const entry = liveEntry(tx, key) ?? undefined;
   switch (operation.verb) {
     case "cas":

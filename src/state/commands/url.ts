@@ -46,7 +46,7 @@ export const urlRegisterCommand: CommandDescriptor<
   true | UrlDeclined
 > = {
   type: "url.register",
-  level: urlChecks.level,
+  formatVersion: urlChecks.formatVersion,
   metric: ["url", "register"],
   fields: {
     datacenter: text,
@@ -98,7 +98,7 @@ function put(tx: Transaction, after: UrlCheck): void {
 /** With "", a rebuild releases all checks. With its ID, the new cluster then claims those that are released. */
 export const urlHandOverCommand: CommandDescriptor<{ type: "url.hand-over"; cluster: string }, true> = {
   type: "url.hand-over",
-  level: urlChecks.level,
+  formatVersion: urlChecks.formatVersion,
   metric: ["url", "hand-over"],
   fields: { cluster: text },
   apply(tx, { cluster: Cluster }) {

@@ -1,5 +1,5 @@
 // Gives each service in the mesh a virtual IP, and takes it back when the service leaves the mesh. Nothing happens
-// before `virtual-ip.start`, which needs level 2, so the state at level 1 is unaffected.
+// before `virtual-ip.start`, which needs format 2, so the state at format 1 is unaffected.
 // https://developer.hashicorp.com/consul/docs/discover/service/static#service-virtual-ip-lookups
 
 import type { ConfigEntry, NodeService, Unindexed } from "../../types/records.ts";
@@ -25,7 +25,7 @@ const SERVICE_KINDS = [
   "service-splitter",
 ];
 
-const isStarted = (tables: Tables): boolean => tables.level >= 2 && tables.virtualIpRange.record !== null;
+const isStarted = (tables: Tables): boolean => tables.formatVersion >= 2 && tables.virtualIpRange.record !== null;
 
 /** The services that an entry puts in the mesh. */
 function servicesOf(entry: ConfigEntry): string[] {
@@ -58,7 +58,7 @@ export const inMeshTopics = (service: string): string[] => [
 /** Sets the range, and assigns addresses to the services that are already in the mesh. False if it was set before. */
 export const virtualIpStartCommand: CommandDescriptor<{ type: "virtual-ip.start"; cidr: string }, boolean> = {
   type: "virtual-ip.start",
-  level: 2,
+  formatVersion: 2,
   metric: ["virtual_ip", "start"],
   fields: { cidr: cidrForm },
   apply(tx, { cidr: Cidr }) {
@@ -144,7 +144,7 @@ export interface ManualVirtualIps {
 /** Replaces a service's manual addresses, and takes them away from other services. */
 export const virtualIpAssignCommand: CommandDescriptor<VirtualIpAssign, ManualVirtualIps> = {
   type: "virtual-ip.assign",
-  level: 2,
+  formatVersion: 2,
   metric: ["virtual_ip", "assign"],
   fields: { service: text, addresses: list(text) },
   apply(tx, { service, addresses }) {

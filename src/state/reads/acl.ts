@@ -3,7 +3,7 @@
 
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { Invitation } from "../../types/invitation.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
+import { RECORDS_FORMAT } from "../../version.ts";
 import { aclPartTopic } from "../acl/grant-form.ts";
 import {
   aclDigest,
@@ -13,7 +13,7 @@ import {
   type GlobalAclRow,
   REPLICATED_ACL_TABLES,
 } from "../acl/ranges.ts";
-import { derivedPurposes } from "../before-level-4.ts";
+import { derivedPurposes } from "../before-format-4.ts";
 import type { Read } from "./results.ts";
 import { ACL_AUTH_METHODS_TOPIC, aclAuthMethodTopic } from "../tables/acl-auth-methods.ts";
 import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-binding-rules.ts";
@@ -96,7 +96,7 @@ export class AclReads extends FederationReads {
   purposedTokens(): (TokenPurpose & { token: AclToken })[] {
     const { tables } = this;
     const rows =
-      tables.level >= RECORDS_LEVEL
+      tables.formatVersion >= RECORDS_FORMAT
         ? tables.tokenPurposes.all()
         : derivedPurposes(tables.aclTokens.all(), tables.invitations.all());
     return rows.flatMap((row) => {
@@ -106,7 +106,7 @@ export class AclReads extends FederationReads {
     });
   }
 
-  /** Null below level 4. */
+  /** Null below format 4. */
   get datacenterFacts(): DatacenterFacts | null {
     return this.tables.datacenterFacts.record;
   }

@@ -31,7 +31,7 @@ class AuthMethodTable extends RowTable<AclAuthMethod> {
 
 /** The descriptor of the `aclAuthMethods` table. */
 export const aclAuthMethods: TableDescriptor<AclAuthMethod, AuthMethodTable> = {
-  level: 2,
+  formatVersion: 2,
   position: 16,
   label: "ACLAuthMethod",
   form: withIndexes(aclAuthMethodForm),

@@ -38,7 +38,7 @@ class BindingRuleTable extends RowTable<AclBindingRule> {
 
 /** The descriptor of the `aclBindingRules` table. */
 export const aclBindingRules: TableDescriptor<AclBindingRule, BindingRuleTable> = {
-  level: 2,
+  formatVersion: 2,
   position: 17,
   label: "ACLBindingRule",
   form: withIndexes(aclBindingRuleForm),

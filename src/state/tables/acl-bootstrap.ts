@@ -7,7 +7,7 @@ import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
 /** The descriptor of the `aclBootstrap` table. */
 export const aclBootstrap: TableDescriptor<Indexed, SingleRowTable<Indexed>> = {
-  level: 2,
+  formatVersion: 2,
   position: 18,
   label: "ACLBootstrap",
   form: record<Indexed>(INDEX_FIELDS),

@@ -37,7 +37,7 @@ class PolicyTable extends RowTable<AclPolicy> {
 
 /** The descriptor of the `aclPolicies` table. */
 export const aclPolicies: TableDescriptor<AclPolicy, PolicyTable> = {
-  level: 2,
+  formatVersion: 2,
   position: 14,
   label: "ACLPolicy",
   form: withIndexes(aclPolicyForm),

@@ -36,7 +36,7 @@ class RoleTable extends RowTable<AclRole> {
 
 /** The descriptor of the `aclRoles` table. */
 export const aclRoles: TableDescriptor<AclRole, RoleTable> = {
-  level: 2,
+  formatVersion: 2,
   position: 15,
   label: "ACLRole",
   form: withIndexes(aclRoleForm),

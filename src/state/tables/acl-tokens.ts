@@ -105,7 +105,7 @@ class TokenTable implements Table<AclToken> {
 
 /** The descriptor of the `aclTokens` table. */
 export const aclTokens: TableDescriptor<AclToken, TokenTable> = {
-  level: 2,
+  formatVersion: 2,
   position: 13,
   label: "ACLToken",
   form: withIndexes(aclTokenForm),

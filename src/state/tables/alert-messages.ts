@@ -57,7 +57,7 @@ export class MessageTable extends RowTable<QueuedMessage> {
 
 /** The descriptor of the `alertMessages` table. */
 export const alertMessages: TableDescriptor<QueuedMessage, MessageTable> = {
-  level: 3,
+  formatVersion: 3,
   position: 26,
   label: "AlertMessage",
   form: record<QueuedMessage>({ ...MESSAGE, Position: integer, Dropped: integer, Attempts: integer, LastError: text }),

@@ -39,7 +39,7 @@ export interface StoredAlert extends AlertFacts {
   Headline: string;
   /** The node and the ID of some of a service's failing instances. They tell a recovery from a removal. */
   Instances: readonly (readonly string[])[];
-  /** From level 4: when the service lost its last instance, in epoch milliseconds. */
+  /** From format 4: when the service lost its last instance, in epoch milliseconds. */
   GoneMs?: number;
   Told: readonly Told[];
 }
@@ -69,7 +69,7 @@ export const alertKey = ({ Kind, Name }: Pick<AlertFacts, "Kind" | "Name">): str
 
 /** The descriptor of the `alerts` table. */
 export const alerts: TableDescriptor<StoredAlert, RowTable<StoredAlert>> = {
-  level: 3,
+  formatVersion: 3,
   position: 25,
   label: "Alert",
   form: alertForm,

@@ -20,8 +20,8 @@ export const autopilotForm: Form<Unindexed<AutopilotConfig>> = record<Unindexed<
   UpgradeVersionTag: optional(text),
 });
 
-/** The level from which the row holds the settings of Consul Enterprise. */
-export const ENTERPRISE_LEVEL = 3;
+/** The format version from which the row holds the settings of Consul Enterprise. */
+export const ENTERPRISE_FORMAT = 3;
 
 type Enterprise = Pick<AutopilotConfig, "RedundancyZoneTag" | "DisableUpgradeMigration" | "UpgradeVersionTag">;
 
@@ -34,7 +34,7 @@ export function enterpriseSettings(config: Enterprise = {}): Enterprise | null {
 
 /** The descriptor of the `autopilot` table. */
 export const autopilot: TableDescriptor<AutopilotConfig, SingleRowTable<AutopilotConfig>> = {
-  level: 1,
+  formatVersion: 1,
   position: 8,
   label: "Autopilot",
   form: withIndexes(autopilotForm),

@@ -37,7 +37,7 @@ export const caForm: Form<Unindexed<CaRecord>> = record<Unindexed<CaRecord>>({
 
 /** The descriptor of the `ca` table. */
 export const ca: TableDescriptor<CaRecord, SingleRowTable<CaRecord>> = {
-  level: 2,
+  formatVersion: 2,
   position: 19,
   label: "ConnectCA",
   form: withIndexes(caForm),

@@ -124,7 +124,7 @@ export class CheckTable extends RowTable<HealthCheck> {
 
 /** The descriptor of the `checks` table. */
 export const checks: TableDescriptor<HealthCheck, CheckTable, AffectsServices> = {
-  level: 1,
+  formatVersion: 1,
   position: 3,
   label: "Check",
   form: withIndexes(checkForm),

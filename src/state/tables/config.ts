@@ -123,7 +123,7 @@ export class ConfigTable extends RowTable<ConfigEntry> {
 
 /** The descriptor of the `config` table. */
 export const config: TableDescriptor<ConfigEntry, ConfigTable> = {
-  level: 1,
+  formatVersion: 1,
   position: 6,
   label: "ConfigEntry",
   form: record<Pick<ConfigEntry, "Kind" | "Name" | keyof Indexed>>({ Kind: text, Name: text, ...INDEX_FIELDS }),

@@ -30,7 +30,7 @@ export class CoordinateTable extends RowTable<NodeCoordinate> {
 
 /** The descriptor of the `coordinates` table. */
 export const coordinates: TableDescriptor<NodeCoordinate, CoordinateTable> = {
-  level: 1,
+  formatVersion: 1,
   position: 7,
   label: "Coordinate",
   form: coordinateForm,

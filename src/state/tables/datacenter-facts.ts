@@ -1,4 +1,4 @@
-// The table of facts about this datacenter. From level 4, it always has its single row.
+// The table of facts about this datacenter. From format 4, it always has its single row.
 
 import { flag, type Form, integer, nullable, record, text } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";
@@ -24,7 +24,7 @@ export const savedMarkForm: Form<SavedMark> = record<SavedMark>({ savedMs: integ
 
 /** The descriptor of the `datacenterFacts` table. */
 export const datacenterFacts: TableDescriptor<DatacenterFacts, SingleRowTable<DatacenterFacts>> = {
-  level: 4,
+  formatVersion: 4,
   position: 28,
   label: "DatacenterFacts",
   form: record<DatacenterFacts>({ ID: text, HasImported: flag, RecoveryFile: nullable(savedMarkForm) }),

@@ -35,7 +35,7 @@ export class FederationTable extends SingleRowTable<Federation> {
 
 /** The descriptor of the `federation` table. */
 export const federation: TableDescriptor<Federation, FederationTable> = {
-  level: 1,
+  formatVersion: 1,
   position: 9,
   label: "Federation",
   form: record<Federation>({

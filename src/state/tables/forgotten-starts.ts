@@ -17,7 +17,7 @@ interface ForgottenStarts {
 
 /** The descriptor of the `forgottenStarts` table. */
 export const forgottenStarts: TableDescriptor<ForgottenStarts, SingleRowTable<ForgottenStarts>> = {
-  level: 6,
+  formatVersion: 6,
   position: 35,
   label: "ForgottenStarts",
   form: record<ForgottenStarts>({ Spans: list(record<Span>({ FromMs: integer, ToMs: integer })) }),

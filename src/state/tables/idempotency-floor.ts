@@ -12,7 +12,7 @@ interface IdempotencyFloor {
 
 /** The descriptor of the `idempotencyFloor` table. */
 export const idempotencyFloor: TableDescriptor<IdempotencyFloor, SingleRowTable<IdempotencyFloor>> = {
-  level: 5,
+  formatVersion: 5,
   position: 31,
   label: "IdempotencyFloor",
   form: record<IdempotencyFloor>({ StartMs: integer }),

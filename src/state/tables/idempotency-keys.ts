@@ -151,7 +151,7 @@ export const needsForm = optional(list(anyMap as Form<object>)) as Form<KeptWrit
 
 /** The descriptor of the `idempotencyKeys` table. */
 export const idempotencyKeys: TableDescriptor<KeptWrite, KeptWriteTable> = {
-  level: 5,
+  formatVersion: 5,
   position: 30,
   label: "IdempotencyKey",
   form: record<KeptWrite>({

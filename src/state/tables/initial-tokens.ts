@@ -13,7 +13,7 @@ export interface InitialToken {
 
 /** The descriptor of the `initialTokens` table. */
 export const initialTokens: TableDescriptor<InitialToken, RowTable<InitialToken>> = {
-  level: 6,
+  formatVersion: 6,
   position: 33,
   label: "InitialToken",
   form: record<InitialToken>({ SecretHash: text, IsDeleted: flag }),

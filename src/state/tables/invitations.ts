@@ -26,7 +26,7 @@ export const invitationForm: Form<Unindexed<Invitation>> = record<Unindexed<Invi
 
 /** The descriptor of the `invitations` table. */
 export const invitations: TableDescriptor<Invitation, RowTable<Invitation>> = {
-  level: 3,
+  formatVersion: 3,
   position: 24,
   label: "Invitation",
   form: withIndexes(invitationForm),

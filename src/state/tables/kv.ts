@@ -267,7 +267,7 @@ export class KVTable implements Table<KVEntry> {
 
 /** The descriptor of the `kv` table. */
 export const kv: TableDescriptor<KVEntry, KVTable> = {
-  level: 1,
+  formatVersion: 1,
   position: 12,
   label: "KVS",
   form: record<KVEntry>({

@@ -10,7 +10,7 @@ export const LINKS_TOPIC = "links";
 
 /** The descriptor of the `links` table. */
 export const links: TableDescriptor<ReplicationLink, RowTable<ReplicationLink>> = {
-  level: 1,
+  formatVersion: 1,
   position: 10,
   label: "ReplicationLink",
   form: record<ReplicationLink>({

@@ -16,7 +16,7 @@ export interface DelayedKeys {
 
 /** The descriptor of the `lockDelays` table. */
 export const lockDelays: TableDescriptor<DelayedKeys, RowTable<DelayedKeys>> = {
-  level: 6,
+  formatVersion: 6,
   position: 32,
   label: "LockDelay",
   form: record<DelayedKeys>({ ID: text, Keys: list(text), RemainingMs: integer, AtMs: integer }),

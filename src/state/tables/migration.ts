@@ -10,7 +10,7 @@ export const MIGRATION_TOPIC = "migration";
 
 /** The descriptor of the `migration` table. */
 export const migration: TableDescriptor<Migration, SingleRowTable<Migration>> = {
-  level: 2,
+  formatVersion: 2,
   position: 22,
   label: "Migration",
   form: record<Migration>({

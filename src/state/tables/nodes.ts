@@ -89,7 +89,7 @@ export function mayBeIdPrefix(text: string): boolean {
 
 /** The descriptor of the `nodes` table. */
 export const nodes: TableDescriptor<Node, NodeTable, AffectsServices> = {
-  level: 1,
+  formatVersion: 1,
   position: 1,
   label: "Node",
   form: withIndexes(nodeForm),

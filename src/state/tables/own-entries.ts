@@ -13,7 +13,7 @@ export interface OwnEntries {
 
 /** The descriptor of the `ownEntries` table. */
 export const ownEntries: TableDescriptor<OwnEntries, SingleRowTable<OwnEntries>> = {
-  level: 6,
+  formatVersion: 6,
   position: 34,
   label: "OwnEntries",
   form: record<OwnEntries>({ SinceIndex: integer }),

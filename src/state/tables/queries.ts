@@ -140,7 +140,7 @@ export class QueryTable extends RowTable<PreparedQuery> {
 
 /** The descriptor of the `queries` table. */
 export const queries: TableDescriptor<PreparedQuery, QueryTable> = {
-  level: 1,
+  formatVersion: 1,
   position: 5,
   label: "PreparedQuery",
   form: withIndexes(queryForm),

@@ -14,7 +14,7 @@ export interface Retirement {
 
 /** The descriptor of the `retirements` table. */
 export const retirements: TableDescriptor<Retirement, RowTable<Retirement>> = {
-  level: 4,
+  formatVersion: 4,
   position: 29,
   label: "Retirement",
   form: record<Retirement>({ Service: text, Time: integer }),

@@ -240,7 +240,7 @@ function byCodeUnit(a: string, b: string): number {
 
 /** The descriptor of the `services` table. */
 export const services: TableDescriptor<NodeService, ServiceTable> = {
-  level: 1,
+  formatVersion: 1,
   position: 2,
   label: "Service",
   form: withIndexes(serviceForm),

@@ -89,7 +89,7 @@ export function checkIds(session: Unindexed<Session>): string[] {
 
 /** The descriptor of the `sessions` table. */
 export const sessions: TableDescriptor<Session, SessionTable> = {
-  level: 1,
+  formatVersion: 1,
   position: 4,
   label: "Session",
   form: withIndexes(sessionForm),

@@ -8,7 +8,7 @@ import type { TableDescriptor } from "../table-descriptor.ts";
 
 /** The descriptor of the `stamps` table. */
 export const stamps: TableDescriptor<KVStamp, RowTable<KVStamp>> = {
-  level: 1,
+  formatVersion: 1,
   position: 11,
   label: "KVStamp",
   form: record<KVStamp>({ Key: text, Ms: number, Origin: text, Seen: map(number), Index: integer, Deleted: flag }),

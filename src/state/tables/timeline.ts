@@ -15,7 +15,7 @@ export interface Timeline extends Indexed {
 
 /** The descriptor of the `timeline` table. */
 export const timeline: TableDescriptor<Timeline, SingleRowTable<Timeline>> = {
-  level: 2,
+  formatVersion: 2,
   position: 23,
   label: "BackupTimeline",
   form: record<Timeline>({ ID: text, Origin: text, ...INDEX_FIELDS }),

@@ -21,7 +21,7 @@ export interface TokenPurpose {
   /** The number of days for which the machine has been gone, and the last of them. */
   AbsentDays: number;
   CountedOn: string;
-  /** It does not expire, because an operator took it over before level 4. */
+  /** It does not expire, because an operator took it over before format 4. */
   IsExempt: boolean;
   /** A compromised server knew this replication token. */
   IsCompromised: boolean;
@@ -40,7 +40,7 @@ export const BLANK_PURPOSE: Omit<TokenPurpose, "AccessorID" | "Purpose"> = {
 
 /** The descriptor of the `tokenPurposes` table. */
 export const tokenPurposes: TableDescriptor<TokenPurpose, RowTable<TokenPurpose>> = {
-  level: 4,
+  formatVersion: 4,
   position: 27,
   label: "TokenPurpose",
   form: record<TokenPurpose>({

@@ -58,7 +58,7 @@ export const urlSpecForm: Form<UrlSpec> = record<UrlSpec>({
 
 /** The descriptor of the `urlChecks` table. */
 export const urlChecks: TableDescriptor<UrlCheck, RowTable<UrlCheck>> = {
-  level: 6,
+  formatVersion: 6,
   position: 36,
   label: "UrlCheck",
   form: record<UrlCheck>({ CheckID: text, ServiceID: text, Cluster: text, Via: text, Spec: urlSpecForm }),

@@ -21,7 +21,7 @@ export const cidrForm: Form<string> = (cidr) => text(cidr) ?? (parseCidr(cidr) =
 
 /** The descriptor of the `virtualIpRange` table. */
 export const virtualIpRange: TableDescriptor<VirtualIpRange, SingleRowTable<VirtualIpRange>> = {
-  level: 2,
+  formatVersion: 2,
   position: 20,
   label: "FreeVirtualIP",
   form: record<VirtualIpRange>({ Cidr: cidrForm, Last: integer, ...INDEX_FIELDS }),

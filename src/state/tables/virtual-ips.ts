@@ -29,7 +29,7 @@ export class VirtualIpTable extends RowTable<VirtualIp> {
 
 /** The descriptor of the `virtualIps` table. */
 export const virtualIps: TableDescriptor<VirtualIp, VirtualIpTable> = {
-  level: 2,
+  formatVersion: 2,
   position: 21,
   label: "ServiceVirtualIP",
   form: record<VirtualIp>({ Service: text, Address: text, Manual: list(text), ...INDEX_FIELDS }),

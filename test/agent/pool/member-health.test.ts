@@ -7,7 +7,7 @@ import type { Update } from "../../../src/gossip/types.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import type { LogBatch } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
-import { levelsText } from "../../../src/version.ts";
+import { formatVersionsText } from "../../../src/version.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
 
 // How the leader reflects gossip about a member in the catalog.
@@ -46,7 +46,7 @@ const alive = (incarnation: number): Update => ({
     name: "c1",
     address: "10.0.0.1:8301",
     hub: null,
-    tags: { role: "node", dc: "dc1", id: ID, levels: levelsText() },
+    tags: { role: "node", dc: "dc1", id: ID, levels: formatVersionsText() },
     versions: MEMBER_VERSIONS,
   },
 });

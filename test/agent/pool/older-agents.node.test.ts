@@ -19,7 +19,7 @@ const names = ({ pool }: TestMember): string[] => pool.members.map(({ name }) =>
 
 for (const kind of ["lan", "wan"] as const)
   for (const levels of [null, "1-2", "1-4"])
-    test(`a member with the levels ${levels} can neither join the ${kind} pool nor be joined`, async () => {
+    test(`a member with the format versions ${levels} can neither join the ${kind} pool nor be joined`, async () => {
       const network = new PoolNetwork();
       const [own, old] = ["own", "old"].map((name) => network.member(name, { server: true }, kind)) as [
         TestMember,
@@ -102,7 +102,7 @@ test("a leader removes an older witness once both servers are healthy, and adds 
     address,
     server: {
       leading: true,
-      state: { level: 5 },
+      state: { formatVersion: 5 },
       group: { servers, health: { servers }, isReadReplica: () => false, change },
     },
     cluster: { value: "c" },

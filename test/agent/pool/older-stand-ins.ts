@@ -11,7 +11,7 @@ export const OLDER =
 export const olderReply = (): Uint8Array =>
   encodeError(new OperationalError("unreachable", "agent nobody is not here: this is 11111111"));
 
-/** Starts a member that reports these levels, or none as 0.1.0 does. */
+/** Starts a member that reports these format versions, or none as 0.1.0 does. */
 export async function startOlder(member: TestMember, levels: string | null): Promise<void> {
   const { levels: _own, ...tags } = member.pool.self.tags;
   member.isUp = true;

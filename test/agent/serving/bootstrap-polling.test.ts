@@ -13,7 +13,7 @@ test("a server that appears just as bootstrap polling ends is still polled", asy
   const servers: BootstrapDirectory = new BootstrapDirectory({
     server: { hasRaftState: true, leading: false, raft },
     cluster: { value: "" },
-    level: { own: {} },
+    groupFormat: { own: {} },
     bootstrapState: { promisedPeers: [], first: null },
     client: { call: (peer: Peer) => (asked.push(peer.id), Promise.reject(new Error("later"))) },
     timers: time.timers,

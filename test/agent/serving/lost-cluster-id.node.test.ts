@@ -86,7 +86,7 @@ test("a log from before format 6 that has no file is refused once its cluster is
   const disk = new MemoryLogStore();
   await disk.append({ hardState: kept.hardState, entries: kept.entries });
   for (const { running } of cluster.nodes) running!.reload({ ...running!.agent.config, maxFormatVersion: 0 });
-  await cluster.until(() => others.every(({ server }) => server.state.level === 6), "format 6");
+  await cluster.until(() => others.every(({ server }) => server.state.formatVersion === 6), "format 6");
   await old!.crash();
   old!.log = disk;
   await old!.blobs.delete(CLUSTER_ID_BLOB);

@@ -7,7 +7,7 @@ import { survey } from "../../../src/features/backup/archive/list-contents.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { Random } from "../../../src/util/random.ts";
-import { LEVELS } from "../../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import { Generator } from "../../state/generator.ts";
 
 /** A recorded archive, with its objects in base64. */
@@ -28,7 +28,7 @@ export async function writeSample(
   const store = new StateStore();
   const random = new Random(1);
   const generator = new Generator((n) => random.below(n), store);
-  store.apply(2, { type: "level.set", level: LEVELS.max });
+  store.apply(2, { type: "level.set", level: FORMAT_VERSIONS.max });
   const atMs = () => Date.UTC(2026, 11, 24) + store.lastIndex * 1000;
   const now = () => ({ logIndex: store.lastIndex, term: 1, index: store.lastIndex, hash: store.hash(), atMs: atMs() });
   const entry = () => {

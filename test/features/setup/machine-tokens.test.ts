@@ -23,9 +23,9 @@ test("a node's tokens are those that init and invitations made for it", () => {
     { ...made("dns", "web-1"), Local: false },
   ];
   const accessors = (tokens) => new Set(tokens.map(({ AccessorID }) => AccessorID));
-  for (const level of [3, 4]) {
+  for (const formatVersion of [3, 4]) {
     const log = new Log();
-    log.value({ type: "level.set", level });
+    log.value({ type: "level.set", level: formatVersion });
     for (const token of [...others, ...own]) log.value({ type: "acl.token-set", token, isNew: true });
     assert.deepEqual(accessors(machineTokensOf(log.store, "WEB-1", "dc1")), accessors(own));
   }

@@ -7,7 +7,7 @@ import { Resolver } from "node:dns/promises";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { LEVELS } from "../../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import { pace } from "../../support/eventually.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../../system/conformance/agent-process.ts";
@@ -77,7 +77,7 @@ async function startPair(t: TestContext, command: string[] | null) {
     dc2,
     ask,
     whole,
-    levelOf: async (server: Machine) => Number((await ask(server, "GET agent/self")).Stats.consul.level),
+    formatVersionOf: async (server: Machine) => Number((await ask(server, "GET agent/self")).Stats.consul.level),
     letLead: (server: Machine) =>
       server.until(`${server.name} leads`, async () => {
         const { Servers } = await ask(server, "GET operator/raft/configuration");
@@ -133,14 +133,17 @@ async function upgradeUnderWrites({ admin, dc1, dc2, ask, whole }: Awaited<Retur
 for (const isUpgraded of [false, true])
   test(`two secured datacenters${isUpgraded ? " that 0.7.0 made" : ""}`, async (t) => {
     const pair = await startPair(t, isUpgraded ? [...runtimeCommand("node"), releasedTool()] : null);
-    const { admin, ask, letLead, levelOf, replicates } = pair;
+    const { admin, ask, letLead, formatVersionOf, replicates } = pair;
     const [a1, a2, a3, a4] = pair.dc1 as [Machine, Machine, Machine, Machine];
     const [b1, b2, b3, b4] = pair.dc2 as [Machine, Machine, Machine, Machine];
     const cli = (machine: Machine, line: string) =>
       machine.run(line.split(" "), { env: { CONSUL_HTTP_TOKEN: admin.token } });
     if (isUpgraded) await upgradeUnderWrites(pair);
     for (const server of [a1, b1])
-      await server.until("it has the newest format", async () => (await levelOf(server)) === LEVELS.max);
+      await server.until(
+        "it has the newest format",
+        async () => (await formatVersionOf(server)) === FORMAT_VERSIONS.max,
+      );
 
     await t.test("every server replicates, also after all descriptions were edited", async () => {
       for (const server of [a1, b1])

@@ -265,14 +265,14 @@ test("Worker: a scan of large values keeps only a few in memory at a time", () =
 
 test("a Durable Object finds a token and the next expiry after waking, without reading all tokens", (t) => {
   const storage = over(fake());
-  const before = Object.assign(new Tables(storage), { level: 2 });
+  const before = Object.assign(new Tables(storage), { formatVersion: 2 });
   for (let n = 0; n < 500; n++) {
     const fields = { AccessorID: `a${n}`, SecretID: `s${n}`, Description: "", CreateTime: 0, ExpirationTime: 900 - n };
     before.writeRow(TABLE_BY_NAME.get("aclTokens")!, `a${n}`, null, managementToken(fields));
   }
   let rows = 0;
   const counting: StateStorage = { ...storage, decode: (bytes) => (rows++, decode(bytes)) };
-  const { aclTokens } = Object.assign(new Tables(counting), { level: 2 });
+  const { aclTokens } = Object.assign(new Tables(counting), { formatVersion: 2 });
   assert.equal(aclTokens.withSecret("s7")?.AccessorID, "a7");
   assert.equal(aclTokens.withSecret("unknown"), null);
   assert.equal(aclTokens.expiring(1)[0]?.AccessorID, "a499");

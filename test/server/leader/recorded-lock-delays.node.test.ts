@@ -19,7 +19,7 @@ async function start(t: TestContext, size: number, format = 6) {
     platformOf: ({ name, cluster: own }) => ({ wall: () => Date.UTC(2030, 0) + own.nowMs + (skewMs.get(name) ?? 0) }),
   });
   t.after(() => cluster.stop());
-  await cluster.until(() => cluster.leader?.server.state.level === format, "the format", 120_000);
+  await cluster.until(() => cluster.leader?.server.state.formatVersion === format, "the format", 120_000);
   const ask = async (method: string, path: string, body?: TestBody) => {
     const reply = await cluster.run((await cluster.untilLeader()).fetch(method, `/v1/${path}`, body));
     assert.equal(reply.status, 200, reply.text);

@@ -136,7 +136,7 @@ test("takeoverMs throws at a client agent of 0.7.0", async (t) => {
   t.after(() => cluster.stop());
   const agent = await cluster.join("client");
   await cluster.advance(8000);
-  assert.equal(cluster.leader!.server.state.level, 6);
+  assert.equal(cluster.leader!.server.state.formatVersion, 6);
   await assertRefused(agent, /takeoverMs needs Proconsul 0.8/);
 });
 

@@ -110,7 +110,7 @@ test("a new snapshot restore replaces an unfinished restore", () => {
 class Leader {
   readonly timers = timers;
   leading = true;
-  state = { level: 1 };
+  state = { formatVersion: 1 };
   readonly entries: RestorePart[] = [];
   refusals: (OperationalError | false | null)[] = [];
   async write(part: RestorePart): Promise<boolean> {

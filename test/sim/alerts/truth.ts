@@ -33,7 +33,10 @@ export class Truth {
   readonly #affected = new Set<string>();
   /** The committed messages that each receiver has not accepted yet. */
   readonly #owed = new Map<string, AlertMessage[]>(RECEIVERS.map(({ name }) => [name, []]));
-  /** By how much each service's time without a healthy instance exceeds its time with one, in the worst window up to now. */
+  /**
+   * By how much each service's time without a healthy instance exceeds its time with one, in the worst window up to
+   * now.
+   */
   readonly #downMs = new Map<string, number>();
   readonly #isDown = new Set<string>();
   #steady = { term: 0, sinceMs: 0, lastMs: 0 };
@@ -85,10 +88,10 @@ export class Truth {
         this.#troubles.set(subject, { status, sinceMs: atMs, seen: trouble.seen.add(status) });
     }
     const steady = this.#steady;
-    const isSame = steady.term === term && atMs - steady.lastMs <= GAP_MS && state.level >= 3;
+    const isSame = steady.term === term && atMs - steady.lastMs <= GAP_MS && state.formatVersion >= 3;
     this.#steady = { term, sinceMs: isSame ? steady.sinceMs : atMs, lastMs: atMs };
     // A crash loop itself writes every few seconds.
-    const isLed = steady.term === term && atMs - steady.lastMs <= 3 * GAP_MS && state.level >= 3;
+    const isLed = steady.term === term && atMs - steady.lastMs <= 3 * GAP_MS && state.formatVersion >= 3;
     this.#weigh(isLed ? atMs - steady.lastMs : null);
     for (const [subject, { status, sinceMs }] of this.#troubles) {
       const lastedMs = atMs - Math.max(sinceMs, this.#steady.sinceMs);

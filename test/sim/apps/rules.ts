@@ -29,7 +29,9 @@ export class Rules implements Checker {
   readonly #leading = new Map<Leader, Leadership>();
   /** The value that each change has written. */
   readonly #applied = new Map<string, string>();
-  /** Sessions that ended with their node. Only the lock delay covers them, which a new leader forgets below format 6. */
+  /**
+   * Sessions that ended with their node. Only the lock delay covers them, which a new leader forgets below format 6.
+   */
   readonly #evicted = new Map<string, number>();
   #changes = 0;
   #fence = 0;
@@ -42,7 +44,7 @@ export class Rules implements Checker {
       this.#term = entry.term;
       const isNodeGone = changes.some(({ table, after }) => table === "nodes" && after === null);
       for (const change of changes) {
-        if (change.table === "sessions" && change.before !== null && isNodeGone && reference.state.level < 6)
+        if (change.table === "sessions" && change.before !== null && isNodeGone && reference.state.formatVersion < 6)
           this.#evicted.set(change.before.ID, entry.term);
         if (change.table !== "kv" || change.after === null) continue;
         const value = text(change.after.Value);

@@ -10,7 +10,7 @@ import { loadRelease } from "../../system/upgrades/released.ts";
 import { faultKinds } from "../faults/table.ts";
 import { parties } from "../parties.ts";
 import { passes } from "../passes.ts";
-import { RELEASED_LEVEL } from "../releases.ts";
+import { RELEASED_FORMAT } from "../releases.ts";
 import { makeScenario } from "../scenario.ts";
 import { simulate } from "../simulate.ts";
 import { createSuite } from "../suite.ts";
@@ -32,7 +32,7 @@ test("simulator: a log that 0.7.0 servers wrote under faults replays to the same
   const entries: Entry[] = [];
   const hashes = new Map<number, string>();
   const { violation } = await simulate(
-    { ...scenario, upgradeTo: RELEASED_LEVEL },
+    { ...scenario, upgradeTo: RELEASED_FORMAT },
     {
       parties(_scenario, [world]) {
         const suite = createSuite({ opsPerSecond: 100 });

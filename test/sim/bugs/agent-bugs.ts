@@ -6,14 +6,14 @@ const edit = (file: string, find: string, replace: string): Edit => ({ file: `sr
 /** Bugs of src/agent, src/check and src/dns. */
 export const AGENT_BUGS: readonly Bug[] = [
   {
-    name: "level-rises-without-asking",
-    what: "the servers' level rises although one runs an older version",
+    name: "format-rises-without-asking",
+    what: "the servers' format version rises although one runs an older version",
     upgrade: true,
     edits: [
       edit(
-        "agent/serving/group-level.ts",
-        'unheld < CLUSTER_ID_LEVEL ? "version" : "setting"',
-        'unheld < CLUSTER_ID_LEVEL ? null : "setting"',
+        "agent/serving/group-format.ts",
+        'unheld < CLUSTER_ID_FORMAT ? "version" : "setting"',
+        'unheld < CLUSTER_ID_FORMAT ? null : "setting"',
       ),
     ],
   },

@@ -35,7 +35,7 @@ const QUICK: readonly [string, RegExp][] = [
   ["founded-without-agreement", /one cluster/],
   ["fixed-deadline", /every transfer ends|twice its payload/],
   ["vote-not-durable", /before it is durable/],
-  ["level-rises-without-asking", /the level rises only when/],
+  ["format-rises-without-asking", /the format rises only when/],
 ];
 
 /** A hunt gives up after this much simulated time. */

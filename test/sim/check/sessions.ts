@@ -53,7 +53,7 @@ export class SessionLives implements Checker {
         if (delayMs !== undefined && delayMs > 0)
           this.#delays.set(change.key, {
             untilMs: atMs + delayMs / DRIFT,
-            term: reference.state.level >= 6 ? null : entry.term,
+            term: reference.state.formatVersion >= 6 ? null : entry.term,
           });
         if (after !== undefined && after !== before) this.#taken(sim, change.key, after, entry.term, atMs);
         if (change.after === null) this.#delays.delete(change.key);

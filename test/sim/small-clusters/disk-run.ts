@@ -1,6 +1,6 @@
 // Plays one case of disk-cases.ts, while programs read and write at every server. clusters.ts checks what they see.
 import { JOIN_AS_NEW } from "../../../src/types/join-as-new.ts";
-import { LEVELS } from "../../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import { between } from "../streams.ts";
 import { type Cluster, Clusters } from "./clusters.ts";
@@ -64,9 +64,9 @@ export class DiskRun {
         return cluster?.id && cluster === clusters.all[length] && clusters.votersAt(each).length >= count;
       }),
     );
-    const format = this.#case.isHeld ? 5 : LEVELS.max;
+    const format = this.#case.isHeld ? 5 : FORMAT_VERSIONS.max;
     await machines.demand(`the format version is not ${format}`, () =>
-      clusters.servers.every(({ server }) => server?.state.level === format),
+      clusters.servers.every(({ server }) => server?.state.formatVersion === format),
     );
   }
 

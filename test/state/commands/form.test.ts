@@ -11,13 +11,13 @@ import type { TxnKVVerb, TxnOutcome } from "../../../src/state/commands/txn.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { PreparedQuery } from "../../../src/types/records.ts";
 import { ADDED_KV_VERBS } from "../../../src/types/txn-verbs.ts";
-import { LEVELS } from "../../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import { ACL_COMMANDS } from "../acl-fixtures.ts";
 import { ALERT_COMMANDS } from "../alert-fixtures.ts";
 import { CA_SET } from "../ca-fixtures.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "../fixtures.ts";
 import { INVITATION_COMMANDS } from "../invitation-fixtures.ts";
-import { BEFORE_LEVEL_4_COMMANDS, LEVEL_4_COMMANDS } from "../level-4-fixtures.ts";
+import { BEFORE_FORMAT_4_COMMANDS, FORMAT_4_COMMANDS } from "../format-4-fixtures.ts";
 import { URL_COMMANDS } from "../url-fixtures.ts";
 
 const LINK = "dc2\u0000two/\u0000two/";
@@ -129,7 +129,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   ...INVITATION_COMMANDS,
   ...URL_COMMANDS,
   ...ALERT_COMMANDS,
-  ...LEVEL_4_COMMANDS,
+  ...FORMAT_4_COMMANDS,
   "level.set": { type: "level.set", level: 2 },
 };
 
@@ -156,7 +156,7 @@ const AFTER: readonly Command[] = [
 ];
 
 function commandsBefore({ type }: Command): readonly Command[] {
-  if (type in LEVEL_4_COMMANDS) return BEFORE_LEVEL_4_COMMANDS;
+  if (type in FORMAT_4_COMMANDS) return BEFORE_FORMAT_4_COMMANDS;
   if (type === "kv.set-expiring") return [{ type: "level.set", level: 4 }];
   if (type === "kv.expire") return [{ type: "level.set", level: 4 }, VALID["kv.set-expiring"]];
   if (type === "idempotency.expire") {
@@ -229,7 +229,7 @@ function* damaged(value: unknown, path: string[] = []): Generator<[path: string,
 
 for (const [type, valid] of Object.entries(VALID))
   test(`a damaged ${type} log command is either applied or refused with the field's name`, () => {
-    checkCommand(valid, LEVELS.max);
+    checkCommand(valid, FORMAT_VERSIONS.max);
     const result = apply(valid);
     assert.ok(result.ok && result.value !== false, JSON.stringify(result));
     if (type === "txn") assert.equal((result.value as TxnOutcome).Errors, null);
@@ -238,7 +238,7 @@ for (const [type, valid] of Object.entries(VALID))
       // Encode and decode it, as if it came from another agent.
       const command = decode(encode(value)) as Command;
       try {
-        checkCommand(command, LEVELS.max);
+        checkCommand(command, FORMAT_VERSIONS.max);
       } catch (error) {
         assert.ok(error instanceof OperationalError && error.code === "invalid-request", String(error));
         assert.ok(error.message.includes(`field ${path}`), `${path}: ${error.message}`);
@@ -266,7 +266,7 @@ test("a new command type enters the Raft log only after every server supports it
   checkCommand(command, 2);
 });
 
-test("a transaction with a verb that Consul lacks needs level 4, and below it fails as on an older server", () => {
+test("a transaction with a verb that Consul lacks needs format 4, and below it fails as on an older server", () => {
   for (const verb of ADDED_KV_VERBS) {
     const command = { type: "txn", operations: [{ ...op.kv("set", "a"), verb, ttlMs: 1000, by: 1 }] } as Command;
     assert.throws(() => checkCommand(command, 3), /upgrade all/);
@@ -280,7 +280,7 @@ test("a log entry from a newer version stops the server with advice that omits t
   const secret = "a user's secret";
   for (const entry of [
     { type: "kv.shred", key: secret },
-    { type: "level.set", level: LEVELS.max + 1 },
+    { type: "level.set", level: FORMAT_VERSIONS.max + 1 },
   ])
     assert.throws(
       () => new StateStore().apply(2, entry as never),

@@ -22,9 +22,9 @@ const apply = (store: StateStore, command: Command) =>
     }
   ).value;
 
-function newStore(level = 5): StateStore {
+function newStore(formatVersion = 5): StateStore {
   const store = new StateStore();
-  apply(store, { type: "level.set", level });
+  apply(store, { type: "level.set", level: formatVersion });
   return store;
 }
 

@@ -8,7 +8,7 @@ import { encode } from "../../../src/codec/value.ts";
 import { FrameWriter } from "../../../src/codec/snapshot-frame.ts";
 import { SnapshotDecoder } from "../../../src/server/snapshots/snapshot-store.ts";
 import type { StateStore } from "../../../src/state/store.ts";
-import { LEVELS } from "../../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import type { Machine } from "../../features/setup/machines.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
 import type { Day } from "./day.ts";
@@ -17,10 +17,10 @@ import type { Site } from "./site.ts";
 
 const OFTEN = 'raft_snapshot_threshold = 8\nraft_snapshot_interval = "1s"\n';
 const ROOT = new URL("../../../", import.meta.url);
-/** This source, made to support one more level. */
+/** This source, made to support one more format version. */
 const NEWER_VERSION = [
   ...runtimeCommand("node"),
-  `--import=data:text/javascript,import { LEVELS } from "${ROOT}src/version.ts"; LEVELS.max += 1;`,
+  `--import=data:text/javascript,import { FORMAT_VERSIONS } from "${ROOT}src/version.ts"; FORMAT_VERSIONS.max += 1;`,
   new URL("runtimes/cli.ts", ROOT).pathname,
 ];
 
@@ -134,7 +134,8 @@ export const START_DAYS: readonly Day[] = [
       assert.match(second.out + second.err, /The data directory \S+ is in use by/);
       assert.notEqual(second.code, 0);
       await c1.kill();
-      // An earlier version's lock, whose process ID another program has now. The later starts show that the remedy works.
+      // An earlier version's lock, whose process ID another program has now. The later starts show that the remedy
+      // works.
       const lock = join(
         c1.dataDir,
         readdirSync(c1.dataDir).find((name) => /^agent\.lock\.\d+$/.test(name))!,
@@ -210,7 +211,7 @@ export const START_DAYS: readonly Day[] = [
       await says(s1, /snapshot is damaged and was skipped/);
       await site.untilServing();
 
-      rewrite(await killAfterSnapshots(site, s1), ({ tables }) => (tables.level = LEVELS.max + 1));
+      rewrite(await killAfterSnapshots(site, s1), ({ tables }) => (tables.formatVersion = FORMAT_VERSIONS.max + 1));
       await refuses(site, s1, /was written by a newer version/);
       s1.command = NEWER_VERSION;
       await site.restart(s1);

@@ -25,9 +25,10 @@ function write(folder: string, declarations: Declarations): void {
     const comparable = text
       .replaceAll("#private;", "")
       .replaceAll(OPAQUE, "type $1 = any;\ndeclare class Hidden$1 {")
-      // Every level adds log commands, and programs only pass them on.
+      // Every format version adds log commands, and programs only pass them on.
       .replace(/^type Command =/m, "type Command = any;\ntype HiddenCommand =")
-      // The changelog gives a step for these two: a program's own client has every member, and an error has one subcode.
+      // The changelog gives a step for these two: a program's own client has every member, and an error has one
+      // subcode.
       .replace(/^type Added</m, "type Added<T> = T;\ntype HiddenAdded<")
       .replace(/readonly subcode\?: .*;/, "readonly subcode?: string | undefined;")
       // A later version may report new words here.

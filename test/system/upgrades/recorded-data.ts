@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import { RELEASES, type Version } from "../../../scripts/releases.ts";
 import { parseJson } from "../../../src/util/json.ts";
-import { LEVELS } from "../../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { RecordedObject } from "./recorded-objects.ts";
 import { formatOf, incrementOnce, read, READER, withToken, write } from "./sample-data.ts";
@@ -82,7 +82,7 @@ export async function clusterIdAt(agent: Asked): Promise<string | null> {
 
 /** Asserts that the format rises, the sample's records take effect, and writes work. No recorded answer changes. */
 export async function assertInUse(agent: Asked, format: number): Promise<void> {
-  await eventually("the newest format", async () => (await formatOf(agent)) === LEVELS.max);
+  await eventually("the newest format", async () => (await formatOf(agent)) === FORMAT_VERSIONS.max);
   const { ID } = JSON.parse(await write(agent, "/v1/session/create", { Node: "late", NodeChecks: [] }));
   for (const key of ["early/held", "late/held"])
     assert.equal((await (await agent.fetch(`/v1/kv/${key}?acquire=${ID}`, { method: "PUT" })).text()).trim(), "false");

@@ -12,6 +12,7 @@ function alias(prototype: object, name: string, get: (self: Record<string, unkno
 
 /** The release, as far as tests look into it. */
 export function withTodaysNames(release: Release): Release {
+  alias(release.StateStore.prototype, "formatVersion", ({ level }) => level);
   return {
     ...release,
     async createAgent(options) {

@@ -39,8 +39,8 @@ test("recorded commands give the same results, state and snapshot as in version 
   }
 });
 
-for (const level of [1, 5])
-  test(`in format ${level}, random commands give the same results, state and snapshot as in 0.7.0`, async () => {
+for (const formatVersion of [1, 5])
+  test(`in format ${formatVersion}, random commands give the same results, state and snapshot as in 0.7.0`, async () => {
     const released = await loadRelease();
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = new Random(seed);
@@ -49,9 +49,9 @@ for (const level of [1, 5])
       const generator = new Generator((n) => random.below(n), own);
       for (let index = 2; index < COMMANDS; index += 1) {
         const stamp = { atMs: index, by: ["accessor", "address", "agent"] as const };
-        const action = index === 2 ? { type: "level.set", level } : generator.command();
+        const action = index === 2 ? { type: "level.set", level: formatVersion } : generator.command();
         const command = { ...action, ...stamp, once: [`sender ${random.below(3)}`, index, 0] } as Command;
-        checkCommand(command, own.level);
+        checkCommand(command, own.formatVersion);
         const bytes = encode(command);
         const where = `seed ${seed}, entry ${index}, ${command.type}`;
         assert.deepEqual(bytes, released.encode(command), where);

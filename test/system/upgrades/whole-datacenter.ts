@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { LEVELS } from "../../../src/version.ts";
+import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import { follows } from "../../features/setup/linked.ts";
 import type { Machine } from "../../features/setup/machines.ts";
 import { pace } from "../../support/eventually.ts";
@@ -24,7 +24,7 @@ export async function upgradeWholeDatacenter(t: TestContext, format: Format, ord
   const formatAt = async (side: Side): Promise<number> =>
     Number((await ask(side, "GET agent/self")).Stats.consul.level);
   const untilNewest = (side: Side) =>
-    side.until("the newest format", async () => (await formatAt(side)) === LEVELS.max);
+    side.until("the newest format", async () => (await formatAt(side)) === FORMAT_VERSIONS.max);
   if (format > 1) await ask(s1, "GET connect/ca/roots");
   const identity = await identityOf(estate);
   for (const server of servers) await server.until(`format ${format}`, async () => (await formatAt(server)) >= format);

@@ -1,7 +1,7 @@
 // Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
 // from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
-import { retiredBy } from "../../../state/before-level-4.ts";
+import { retiredBy } from "../../../state/before-format-4.ts";
 import type { Change } from "../../../state/change.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";

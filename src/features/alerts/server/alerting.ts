@@ -36,7 +36,7 @@ export class Alerting implements ServerPart {
   readonly #stopping = new AbortController();
   readonly #timers: { beat?: Timer; poll?: Timer } = {};
   #leading: Leading | null = null;
-  /** Set while this server leads, but the group's level has no alerts yet. */
+  /** Set while this server leads, but the group's format version has no alerts yet. */
   /** Sends what the log cannot take. */
   #unrecorded: Unrecorded | null = null;
   #lacksSpace = false;
@@ -195,7 +195,7 @@ export class Alerting implements ServerPart {
     this.#lacksSpace = ((await platform.blobs.freeBytes?.().catch(() => null)) ?? Infinity) < FREE_BYTES_MIN;
     // This entry changes nothing.
     if (server.leading && server.group.isDiskFull && !this.#lacksSpace)
-      await server.write({ type: "level.set", level: server.state.level }, "alerts").catch(() => {});
+      await server.write({ type: "level.set", level: server.state.formatVersion }, "alerts").catch(() => {});
   }
 
   /** Why the leader cannot open or close alerts, or "". */

@@ -25,7 +25,7 @@ const POLL_MS = 2000;
 const BACKUP_BEHIND =
   'The backup is behind, so a restore would lack recent writes. Run "proconsul doctor" for the reason.';
 
-/** One leadership, at a level that has alerts. */
+/** One leadership, at a format version that has alerts. */
 export class Leading {
   readonly dispatcher: Dispatcher;
   readonly #host: AlertHost;

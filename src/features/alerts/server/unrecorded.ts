@@ -29,7 +29,7 @@ export class Unrecorded {
 
   constructor(host: AlertHost) {
     this.#host = host;
-    this.#state.apply(2, { type: "level.set", level: alertsTable.level });
+    this.#state.apply(2, { type: "level.set", level: alertsTable.formatVersion });
     void this.#load();
   }
 

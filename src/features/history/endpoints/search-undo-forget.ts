@@ -226,7 +226,7 @@ export const historyForget: CommandEndpoint<KeyRange, null> = {
   // Forgetting makes an undo impossible, so write access alone is not enough.
   needs: (range) => [toWriteRange(range), toWrite("operator")],
   prepare: (_context, range) => ({
-    // An empty transaction changes nothing in any version, so this needs no higher level.
+    // An empty transaction changes nothing in any version, so this needs no higher format version.
     command: { type: "txn", operations: [], forget: keyRange(range?.key, range?.recurse) },
     reply(result) {
       if (!result.ok) throw new OperationalError(result.error.code, result.error.message);

@@ -7,7 +7,7 @@ import type { Author, Command } from "../../../state/command.ts";
 import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Chunks } from "../../../util/chunks.ts";
-import { STORED_ONCE_LEVEL } from "../../../version.ts";
+import { STORED_ONCE_FORMAT } from "../../../version.ts";
 import { JournalFiles } from "./segment-files.ts";
 import { heldBytesMax, type JournalHost, pause } from "./host.ts";
 import { jumpEvent, RESTORE_EVENT } from "./kept-records.ts";
@@ -329,7 +329,7 @@ export class Journal {
   }
 
   #newTail(table?: StoredTable): JournalTail {
-    return new JournalTail(this.#host.journal.exclude, () => this.#state().level >= STORED_ONCE_LEVEL, table);
+    return new JournalTail(this.#host.journal.exclude, () => this.#state().formatVersion >= STORED_ONCE_FORMAT, table);
   }
 
   #tailSegment(after: number): Segment {

@@ -93,7 +93,7 @@ export class PastStore extends StateStore {
     const expiring = present.kvExpiringCount;
     const past = new PastStore();
     past.appliedIndex = index;
-    past.tables.level = present.level;
+    past.tables.formatVersion = present.formatVersion;
     const old = await oldRecords(source, index, scope, past.unknown);
     const replaced: NonNullable<ReturnType<OldRecords["get"]>> = old.get("kv") ?? new Map();
     // On storage nothing pauses, and copies would take memory.

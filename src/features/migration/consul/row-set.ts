@@ -2,7 +2,7 @@
 import { type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { StateHash } from "../../../state/state-hash.ts";
-import { ENTERPRISE_LEVEL, enterpriseSettings } from "../../../state/tables/autopilot.ts";
+import { ENTERPRISE_FORMAT, enterpriseSettings } from "../../../state/tables/autopilot.ts";
 
 /** The rows and tombstones of a datacenter. */
 export class RowSet {
@@ -25,13 +25,18 @@ export class RowSet {
   }
 
   /**
-   * The rows as the records of one of our snapshots, at the lowest level that can hold them. It lists no topics and
-   * its floor is `index`, so every list counts as changed at that index.
+   * The rows as the records of one of our snapshots, at the lowest format version that can hold them. It lists no
+   * topics and its floor is `index`, so every list counts as changed at that index.
    */
   *records(index: number): Generator<SnapshotRecord, void, undefined> {
     const used = TABLES.filter(({ name }) => this.of(name).size > 0);
-    const least = enterpriseSettings(this.of("autopilot").get("")) === null ? 1 : ENTERPRISE_LEVEL;
-    yield { table: "header", version: Math.max(least, ...used.map(({ level }) => level)), index, floor: index };
+    const least = enterpriseSettings(this.of("autopilot").get("")) === null ? 1 : ENTERPRISE_FORMAT;
+    yield {
+      table: "header",
+      version: Math.max(least, ...used.map(({ formatVersion }) => formatVersion)),
+      index,
+      floor: index,
+    };
     for (const [key, at] of this.tombstones) yield { table: "tombstones", key, index: at };
     const hash = new StateHash();
     let records = 1 + this.tombstones.size;

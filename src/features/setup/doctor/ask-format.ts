@@ -2,11 +2,11 @@
 import { toRead } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
-import { highestLevel } from "../../../agent/pool/member-tags.ts";
+import { highestFormat } from "../../../agent/pool/member-tags.ts";
 import type { FormatHoldUp } from "../../../types/format-hold-up.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { LEVELS } from "../../../version.ts";
+import { FORMAT_VERSIONS } from "../../../version.ts";
 
 const ASK_MS = 3000;
 
@@ -19,7 +19,7 @@ export const formatHoldUps: AgentAction<null, FormatHoldUp[]> = {
   name: "doctor.format",
   gateway: { route: null, values: null },
   needs: () => [toRead("operator")],
-  run: ({ serverRole }) => serverRole.forming.level.holdUps,
+  run: ({ serverRole }) => serverRole.forming.groupFormat.holdUps,
 };
 
 /** Undefined if the leader does not say. */
@@ -30,7 +30,9 @@ export async function askFormat({ route, timers, lan }: Agent, token: string): P
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;
     // A leader of 0.7.0 lacks the action, and is itself in the way.
-    const older = lan.serverMembers.filter(({ status, tags }) => status === "alive" && highestLevel(tags) < LEVELS.max);
+    const older = lan.serverMembers.filter(
+      ({ status, tags }) => status === "alive" && highestFormat(tags) < FORMAT_VERSIONS.max,
+    );
     return older.length === 0 ? undefined : older.map(({ name }) => ({ Name: name, Witness: false, Cause: "version" }));
   }
 }

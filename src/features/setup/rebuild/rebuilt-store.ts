@@ -9,7 +9,7 @@ import type { Command } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uuid } from "../../../util/bytes.ts";
-import { FLOOR_LEVEL } from "../../../version.ts";
+import { FLOOR_FORMAT } from "../../../version.ts";
 import { quote } from "../../../util/quote.ts";
 import { stateToRestore } from "../../backup/archive/state-for-restore.ts";
 import type { SigningHost } from "../agent-ca.ts";
@@ -52,7 +52,7 @@ export function rebuiltStore(
   };
   // Without a timeline, the leader starts one of its own, and leaves the old one alone.
   store.restored(index, { ...store.lasting(), timeline: null, migration: null, writes: [] });
-  apply({ type: "level.set", level: FLOOR_LEVEL });
+  apply({ type: "level.set", level: FLOOR_FORMAT });
   const servers = store.nodes().value.filter(({ Node }) => store.instance(Node, "consul") !== null);
   for (const { Node: node } of servers) apply({ type: "catalog.deregister", node, serviceId: "", checkId: "" });
   if (store.nodeNamed(config.nodeName) !== null)

@@ -1,5 +1,5 @@
-// Reads the note in the store that the recovery file has been saved. Below level 4, it is a token's description.
-import { describedMark, markAccessor } from "../../../state/before-level-4.ts";
+// Reads the note in the store that the recovery file has been saved. Below format 4, it is a token's description.
+import { describedMark, markAccessor } from "../../../state/before-format-4.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { SavedMark } from "../../../state/tables/datacenter-facts.ts";
 

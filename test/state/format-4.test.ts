@@ -1,9 +1,9 @@
-// The conversion to level 4, and what edits and restores do to its records. The descriptions are those of 0.3.0.
+// The conversion to format 4, and what edits and restores do to its records. The descriptions are those of 0.3.0.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { savedMark } from "../../src/features/setup/rebuild/saved-mark.ts";
 import { accessAfterRestore, accessRows } from "../../src/state/acl/access-after-restore.ts";
-import { markAccessor } from "../../src/state/before-level-4.ts";
+import { markAccessor } from "../../src/state/before-format-4.ts";
 import { ALERT } from "./alert-fixtures.ts";
 import { Log, node, register } from "./fixtures.ts";
 import { INVITATION_COMMANDS, tokenNumbered } from "./invitation-fixtures.ts";
@@ -30,9 +30,9 @@ const purposes = ({ store }: Log): string[] =>
     return [Purpose, ...words].join(" ");
   });
 
-function at(level: number, tokens: readonly (typeof TOKENS)[number][] = TOKENS): Log {
+function at(formatVersion: number, tokens: readonly (typeof TOKENS)[number][] = TOKENS): Log {
   const log = new Log();
-  log.value({ type: "level.set", level });
+  log.value({ type: "level.set", level: formatVersion });
   for (const token of tokens) log.value({ type: "acl.token-set", token, isNew: true });
   return log;
 }
@@ -46,9 +46,9 @@ function relabel(log: Log): Log {
   return log;
 }
 
-for (const level of [3, 4])
-  test(`tokens from level ${level} keep their purposes at level 4, whatever their descriptions become`, () => {
-    const log = at(level);
+for (const formatVersion of [3, 4])
+  test(`tokens from format version ${formatVersion} keep their purposes at format 4, whatever their descriptions become`, () => {
+    const log = at(formatVersion);
     assert.deepEqual(purposes(log), PURPOSES);
     log.value({ type: "level.set", level: 4 });
     assert.deepEqual(purposes(relabel(log)), PURPOSES);
@@ -57,7 +57,7 @@ for (const level of [3, 4])
     assert.equal([...log.store.rowsOf("tokenPurposes")].length, 4);
   });
 
-test("tokens that were relabelled before level 4 are found by their invitation, and still do not expire", () => {
+test("tokens that were relabelled before format 4 are found by their invitation, and still do not expire", () => {
   const log = at(3, []);
   log.value(INVITATION_COMMANDS["invitation.create"]);
   log.value({ ...INVITATION_COMMANDS["invitation.use"], tokens: [tokenNumbered(0), tokenNumbered(1)] });
@@ -76,7 +76,7 @@ test("the conversion takes the recovery file out of its token, and a service's e
   assert.deepEqual([log.store.aclTokenCount(), log.store.alerts()], [0, [{ ...ALERT, Instances: [], GoneMs: 7000 }]]);
 });
 
-test("a snapshot of level 3 is converted when it replaces a store of level 4", () => {
+test("a snapshot of format 3 is converted when it replaces a store of format 4", () => {
   const log = at(3);
   log.store.restored(++log.index, at(4, []).store.lasting());
   assert.deepEqual(purposes(relabel(log)), PURPOSES);

@@ -1,7 +1,7 @@
-// Reads the facts that levels 2 and 3 keep in other records' fields, and converts them when the level rises.
+// Reads the facts that formats 2 and 3 keep in other records' fields, and converts them when the format version rises.
 //
-// One reader stays in use at level 4. Released commands, and datacenters at earlier levels, say what a new token is for
-// by its description. So that is read once, when the token is created.
+// One reader stays in use at format 4. Released commands, and datacenters at earlier format versions, say what a new
+// token is for by its description. So that is read once, when the token is created.
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AclToken } from "../types/acl.ts";
@@ -109,8 +109,8 @@ const goneMsIn = (instances: StoredAlert["Instances"]): number => Number(instanc
 export const retiredBy = (alert: StoredAlert | null): string | null =>
   alert?.Kind === "datacenter" && alert.Name.startsWith(RETIRED) ? alert.Name.slice(RETIRED.length) : null;
 
-/** Gives those facts their own records, unless they have them. The tables must be at level 4. */
-export function convertToLevel4(tx: Transaction): void {
+/** Gives those facts their own records, unless they have them. The tables must be at format 4. */
+export function convertToFormat4(tx: Transaction): void {
   const { aclTokens, aclBootstrap, invitations, nodes, alerts, datacenterFacts } = tx.tables;
   if (datacenterFacts.record !== null) return;
   for (const after of derivedPurposes(aclTokens.all(), invitations.all()))

@@ -37,7 +37,7 @@ async function start(t: TestContext, size: number, old: string[] = [], options: 
 
 const send = (node: Node, method: string, path: string, body?: string | Uint8Array) =>
   node.cluster.run(node.fetch(method, `/v1/${path}`, body));
-const levels = ({ servers }: Cluster) => servers.map(({ server }) => server.state.level);
+const formats = ({ servers }: Cluster) => servers.map(({ server }) => server.state.formatVersion);
 const idOf = (node: Node): string => node.running!.agent.network.client.cluster();
 const hold = ({ running }: Node, maxFormatVersion: number) =>
   running!.reload({ ...running!.agent.config, maxFormatVersion });
@@ -56,7 +56,7 @@ async function makeLeader(node: Node): Promise<void> {
 for (const size of [1, 3]) {
   test(`a new group of ${size} has format 6 and its ID in the log before it serves`, async (t) => {
     const { cluster, leader } = await start(t, size);
-    assert.equal(leader.server.state.level, 6);
+    assert.equal(leader.server.state.formatVersion, 6);
     assert.equal(leader.server.raft.configurationIndex, 1);
     await cluster.untilEqual();
     for (const { server } of cluster.nodes) assert.equal(server.raft.configuration.cluster, idOf(leader));
@@ -71,13 +71,13 @@ for (const size of [1, 3]) {
       assert.equal((await send(leader, "PUT", "kv/a?ttl=1h", "x")).text, "true");
       await cluster.advance(30_000);
       const id = idOf(leader);
-      assert.deepEqual(levels(cluster), Array(size).fill(5));
+      assert.deepEqual(formats(cluster), Array(size).fill(5));
       assert.equal(leader.server.raft.configuration.cluster, undefined);
       for (const node of cluster.nodes)
         assert.deepEqual(await holdUps(node), [`the server s${size} has max_format_version.`]);
 
       hold(cluster.nodes.at(-1)!, 0);
-      await cluster.until(() => levels(cluster).every((level) => level === 6), "format 6", 15_000);
+      await cluster.until(() => formats(cluster).every((formatVersion) => formatVersion === 6), "format 6", 15_000);
       for (const { server } of cluster.nodes) assert.equal(server.raft.configuration.cluster, id);
       await cluster.advance(15_000);
       assert.equal(logged(leader, "higher format version"), 1);
@@ -91,16 +91,19 @@ test("a hold outlasts its server's removal by autopilot, until that server has l
   const leader = await cluster.untilLeader(cluster.nodes.slice(0, 3));
   await cluster.until(() => leader.server.group.servers.length === 3, "it is removed", 60_000);
   await cluster.advance(60_000);
-  assert.deepEqual([leader.server.state.level, await holdUps(leader)], [5, ["the server s4 has max_format_version."]]);
+  assert.deepEqual(
+    [leader.server.state.formatVersion, await holdUps(leader)],
+    [5, ["the server s4 has max_format_version."]],
+  );
   await send(leader, "PUT", "agent/force-leave/s4");
-  await cluster.until(() => leader.server.state.level === 6, "format 6", 15_000);
+  await cluster.until(() => leader.server.state.formatVersion === 6, "format 6", 15_000);
 });
 
 test("initial servers beside one of 0.7.0 agree on the ID, and start below format 6", async (t) => {
   const { cluster } = await start(t, 3, ["s2"]);
   await cluster.advance(15_000);
   assert.equal(new Set(cluster.nodes.map(idOf)).size, 1);
-  assert.ok(levels(cluster).every((level) => level < 6));
+  assert.ok(formats(cluster).every((formatVersion) => formatVersion < 6));
 });
 
 test("an upgraded group gets format 5 from its first new leader, and 6 once the last server is upgraded", async (t) => {
@@ -110,7 +113,7 @@ test("an upgraded group gets format 5 from its first new leader, and 6 once the 
   const id = idOf(s1);
   await makeLeader(s3);
   await upgrade(s1);
-  assert.deepEqual(levels(cluster), [1, 1, 1]);
+  assert.deepEqual(formats(cluster), [1, 1, 1]);
   assert.deepEqual(await holdUps(s1), ["the server s2 runs an older version.", "the server s3 runs an older version."]);
 
   await s2.crash();
@@ -122,11 +125,11 @@ test("an upgraded group gets format 5 from its first new leader, and 6 once the 
   );
   await upgrade(s2);
   await cluster.advance(15_000);
-  assert.deepEqual(levels(cluster), [5, 5, 5]);
+  assert.deepEqual(formats(cluster), [5, 5, 5]);
   assert.deepEqual(await holdUps(s2), ["the server s3 runs an older version."]);
 
   await upgrade(s3);
-  await cluster.until(() => levels(cluster).every((level) => level === 6), "format 6", 15_000);
+  await cluster.until(() => formats(cluster).every((formatVersion) => formatVersion === 6), "format 6", 15_000);
   for (const { server } of cluster.nodes) assert.equal(server.raft.configuration.cluster, id);
 });
 
@@ -149,7 +152,7 @@ test("a group at format 6 admits a held server, which says that its hold came to
   versions.add("s3");
   const old = await cluster.join();
   await cluster.advance(30_000);
-  assert.deepEqual([late.server.state.level, logged(late, "already use format version 6")], [6, 1]);
+  assert.deepEqual([late.server.state.formatVersion, logged(late, "already use format version 6")], [6, 1]);
   assert.deepEqual([old.server.hasRaftState, logged(leader, "too old for this datacenter")], [false, 1]);
 });
 
@@ -164,9 +167,9 @@ test("a leader that cannot write its format still answers reads, and writes it l
     return MemoryLogStore.prototype.append.call(this, batch);
   };
   await leader.restart();
-  assert.deepEqual([(await send(leader, "GET", "kv/a?raw")).text, levels(cluster)], ["x", [1]]);
+  assert.deepEqual([(await send(leader, "GET", "kv/a?raw")).text, formats(cluster)], ["x", [1]]);
   isFull = false;
-  await cluster.until(() => leader.server.state.level === 5, "format 5", 5000);
+  await cluster.until(() => leader.server.state.formatVersion === 5, "format 5", 5000);
 });
 
 test("min_format_version is accepted within its range, and a hold cannot be negative", () => {
