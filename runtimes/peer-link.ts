@@ -1,7 +1,7 @@
 // One end of a stream between two agents. Frames sent in one turn of the event loop share one write. Small frames go at
 // once. Large calls and answers go in pieces, as fast as the other end confirms them.
 import { PacedQueue, SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
-import type { Carried } from "../src/rpc/link/send-window.ts";
+import type { OnBytesCarried } from "../src/rpc/link/send-window.ts";
 import { overlaps } from "../src/rpc/link/write-order.ts";
 import { type Cancel, realClock, type StreamClock } from "./peer-clock.ts";
 import { ANSWER, BEAT, CALL, CANCEL, ECHO, type Frame, frameHead, MARK, PART, PeerFrameReader } from "./peer-frames.ts";
@@ -25,7 +25,7 @@ export interface LinkEvents {
   /** Called when a call that was queued has left. */
   sent?(id: number): void;
   /** Called when the other end has confirmed bytes that had to wait. */
-  readonly carried?: Carried;
+  readonly carried?: OnBytesCarried;
 }
 
 /** The stream is closed if its unsent small frames exceed this many bytes. */

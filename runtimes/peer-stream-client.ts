@@ -105,7 +105,7 @@ class Pending implements CallCarrier {
 }
 
 /** The stream for one kind of call to one address. It is opened again when it is needed. */
-export class Stream {
+export class PeerStream {
   readonly #address: string;
   readonly #kind: CallKind;
   readonly #openStream: OpenPeerStream;

@@ -8,7 +8,7 @@ import type { WriteTicket } from "../src/rpc/link/write-order.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { isPeerPath } from "./peer-call-limits.ts";
 import { realClock, type StreamClock } from "./peer-clock.ts";
-import { type OpenPeerStream, Stream, type StreamCall } from "./peer-stream-client.ts";
+import { type OpenPeerStream, PeerStream, type StreamCall } from "./peer-stream-client.ts";
 
 /** Closed streams are forgotten beyond this count. No cluster has this many servers. */
 const ADDRESSES_MAX = 1024;
@@ -18,7 +18,7 @@ export class StreamPeers implements Peers {
   readonly #requests: Peers;
   readonly #open: OpenPeerStream;
   readonly #clock: StreamClock;
-  readonly #streams: Record<CallKind, Map<string, Stream>> = {
+  readonly #streams: Record<CallKind, Map<string, PeerStream>> = {
     control: new Map(),
     request: new Map(),
     bulk: new Map(),
@@ -53,12 +53,12 @@ export class StreamPeers implements Peers {
     return isPeerPath(path) && stream.takes(body) ? stream.connection : null;
   }
 
-  #streamTo(address: string, kind: CallKind): Stream {
+  #streamTo(address: string, kind: CallKind): PeerStream {
     const streams = this.#streams[kind];
     let stream = streams.get(address);
     if (stream !== undefined) return stream;
     if (streams.size >= ADDRESSES_MAX) for (const [key, { isOpen }] of streams) if (!isOpen) streams.delete(key);
-    streams.set(address, (stream = new Stream(address, kind, this.#open, this.#clock)));
+    streams.set(address, (stream = new PeerStream(address, kind, this.#open, this.#clock)));
     return stream;
   }
 
@@ -67,7 +67,7 @@ export class StreamPeers implements Peers {
   }
 
   /** Makes a write that the stream cannot take now, after the earlier writes that it could overtake. */
-  async #callInOrder(stream: Stream, address: string, call: StreamCall, subject: string): Promise<Uint8Array> {
+  async #callInOrder(stream: PeerStream, address: string, call: StreamCall, subject: string): Promise<Uint8Array> {
     const ticket = stream.order.enter(subject);
     try {
       if (ticket.ready !== null) await this.#hold(address, call, ticket.ready);
@@ -92,7 +92,7 @@ export class StreamPeers implements Peers {
    * minutes, and a server has thousands of callers. So only one call goes ahead of a stream that is likely to open. It
    * must be a small one, because nothing paces a request.
    */
-  async #callBeside(stream: Stream, address: string, call: StreamCall, ticket?: WriteTicket): Promise<Uint8Array> {
+  async #callBeside(stream: PeerStream, address: string, call: StreamCall, ticket?: WriteTicket): Promise<Uint8Array> {
     stream.open(call.tracker?.link);
     const endMs = this.#clock.now() + call.timeoutMs;
     const isSmall = call.tracker?.kind !== "bulk" && call.body.length <= SMALL_BYTES_MAX;

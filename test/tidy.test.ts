@@ -407,6 +407,22 @@ test("no two classes have the same name", () => {
   );
 });
 
+test("no two files export a type of the same name, except where two entry points of the package do", () => {
+  const exported = (path: string) =>
+    new Set(read(path).match(/(?<=^export (?:abstract class|class|interface|type) )\w+/gm));
+  const names = [...product, ...filesIn("page").filter((path) => /\.tsx?$/.test(path))].flatMap((path) => [
+    ...exported(path),
+  ]);
+  assert.deepEqual(names.filter((name, at) => names.indexOf(name) !== at).sort(), [
+    "CheckerObject",
+    "Client",
+    "DatacenterObject",
+    "ReplicaObject",
+    "Reply",
+    "WitnessObject",
+  ]);
+});
+
 test("no file contains a developer's local path or a package registry's host", () => {
   // Put together here, so that this file does not contain them.
   const forbidden = [

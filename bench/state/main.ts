@@ -8,7 +8,7 @@ import type { Command } from "../../src/state/command.ts";
 import { KEYS_MAX } from "../../src/state/commands/idempotency.ts";
 import { createOrderedMap } from "../../src/state/storage/ordered-map.ts";
 import { StateStore } from "../../src/state/store.ts";
-import { Watches } from "../../src/state/topic-waiters.ts";
+import { StoreWaiters } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck, Node, NodeService, Session, Unindexed } from "../../src/types/records.ts";
 import { allocate } from "../../src/util/byte-pool.ts";
 import { FORMAT_VERSIONS } from "../../src/version.ts";
@@ -244,7 +244,7 @@ function benchSessions(): void {
 }
 
 function benchWatches(): void {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   const wake = (): void => undefined;
   rate("watches: add, on one topic", 10_000, () => {
     for (let i = 0; i < 10_000; i++) watches.add(["service:web"], 0, wake);

@@ -3,23 +3,24 @@ import type { RouteHealth } from "../../src/types/route-health.ts";
 import { entryBody, isSameEntry } from "../model/config.ts";
 import { isJson } from "../model/json.ts";
 import { agent, api, get, inTime } from "./agent.ts";
-import { Conflict } from "./conflict.ts";
+import { EditConflict } from "./conflict.ts";
 import { notify } from "./notices.ts";
 import { datacenter } from "./place.ts";
 import { useRead, writes } from "./reads.ts";
 import { journal } from "./store.ts";
 
-export interface ConfigEntry {
+export interface ShownConfigEntry {
   Kind: string;
   Name?: string;
   ModifyIndex: number;
 }
 
-export const nameOf = ({ Kind, Name = Kind }: ConfigEntry): string => `${Kind}/${Name}`;
+export const nameOf = ({ Kind, Name = Kind }: ShownConfigEntry): string => `${Kind}/${Name}`;
 
 export const pathOf = (name: string): string => `config/${name.split("/").map(encodeURIComponent).join("/")}`;
 /** `name` is "kind/name". */
-export const readEntry = <T = ConfigEntry>(name: string): Promise<T | null> => get<T | null>(pathOf(name), {}, null);
+export const readEntry = <T = ShownConfigEntry>(name: string): Promise<T | null> =>
+  get<T | null>(pathOf(name), {}, null);
 export const lastConfigChange = (): unknown => journal.value.history.changes.findLast(({ kind }) => kind === "config");
 
 /** The primary datacenter checks the index, and a secondary's copy has another one. */
@@ -32,7 +33,8 @@ export function useIsPrimary(): boolean | undefined {
   return useRead("primary", read, null, 60_000).value;
 }
 
-const changed = (name: string): Conflict => new Conflict(`${name} was changed by someone else. Nothing was written.`);
+const changed = (name: string): EditConflict =>
+  new EditConflict(`${name} was changed by someone else. Nothing was written.`);
 
 /** Writes by compare-and-set, or deletes if `text` is null. */
 export async function writeEntry(name: string, text: string | null, cas: number): Promise<void> {
@@ -86,7 +88,7 @@ export async function saveEntry(
 }
 
 /** Compares contents, because a later write that was undone leaves the same entry at another index. */
-async function putBack(name: string, written: ConfigEntry | null, old: string | null): Promise<void> {
+async function putBack(name: string, written: ShownConfigEntry | null, old: string | null): Promise<void> {
   const current = await readEntry(name);
   const holds = (entry: object | null): boolean => (current && entry ? isSameEntry(current, entry) : current === entry);
   // An earlier try may have lost its reply.

@@ -1,4 +1,4 @@
 // The error that every kind of write shares.
 
 /** Someone else has changed the record since it was read. */
-export class Conflict extends Error {}
+export class EditConflict extends Error {}

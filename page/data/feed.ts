@@ -15,7 +15,7 @@ export interface FeedSource<T> {
   /** Called before each read of `poll`. */
   reading?(): void;
   /** Keeps the rows current after a read at `index`, in place of blocking. Resolves when they must be read again. */
-  follow?(feed: Feed<T>, index: Uint64, stop: AbortSignal): Promise<void> | undefined;
+  follow?(feed: PageFeed<T>, index: Uint64, stop: AbortSignal): Promise<void> | undefined;
   changed?(before: T | undefined, after: T | undefined): void;
 }
 
@@ -31,7 +31,7 @@ export interface FeedChange<T> {
   Value?: T;
 }
 
-export interface FeedState<T> {
+export interface PageFeedState<T> {
   /** Changed in place. The state around it is new after each change. */
   readonly rows: ReadonlyMap<string, T>;
   readonly isLoaded: boolean;
@@ -45,12 +45,12 @@ const POLL_GAP_MS = 500;
 
 /** One write often changes several feeds. Gathering them draws once, and bounds the work in a busy datacenter. */
 const GATHER_MS = 60;
-const unpublished = new Set<Feed<unknown>>();
+const unpublished = new Set<PageFeed<unknown>>();
 
-export class Feed<T> {
+export class PageFeed<T> {
   readonly source: FeedSource<T>;
   readonly #rows = new Map<string, T>();
-  #latest: FeedState<T> = { rows: this.#rows, isLoaded: false };
+  #latest: PageFeedState<T> = { rows: this.#rows, isLoaded: false };
   readonly state = signal(this.#latest);
   /** Where the stream resumes. */
   id = "";
@@ -84,7 +84,7 @@ export class Feed<T> {
     this.#publish({ rows: this.#rows, isLoaded: false, error }, 0);
   }
 
-  #publish(state: FeedState<T>, delayMs: number): void {
+  #publish(state: PageFeedState<T>, delayMs: number): void {
     this.#latest = state;
     if (unpublished.size === 0)
       setTimeout(

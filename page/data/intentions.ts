@@ -3,7 +3,7 @@ import { errorMeans } from "../../src/types/error-phrases.ts";
 import { entryText } from "../model/config.ts";
 import {
   ANY,
-  type Connection,
+  type ServiceConnection,
   connectionOf,
   deciding,
   hasSameEffect,
@@ -11,14 +11,14 @@ import {
   isOwn,
   nameOf,
   pairText,
-  type Rule,
-  type Source,
+  type IntentionRule,
+  type IntentionSourceRow,
   sourceIn,
   withSource,
 } from "../model/intentions.ts";
 import { get, isRefusal } from "./agent.ts";
 import { readEntry, writeEntry } from "./config.ts";
-import { Conflict } from "./conflict.ts";
+import { EditConflict } from "./conflict.ts";
 import { notify } from "./notices.ts";
 import { writes } from "./reads.ts";
 
@@ -29,8 +29,8 @@ export const readIntentionsEntry = (destination: string): Promise<IntentionsEntr
   readEntry<IntentionsEntry>(entryNameOf(destination));
 
 /** The intentions that have a service, or the wildcard, on one side. */
-export const readMatches = async (by: "source" | "destination", name: string): Promise<Rule[]> =>
-  Object.values(await get<Record<string, Rule[] | null>>("connect/intentions/match", { by, name }))[0] ?? [];
+export const readMatches = async (by: "source" | "destination", name: string): Promise<IntentionRule[]> =>
+  Object.values(await get<Record<string, IntentionRule[] | null>>("connect/intentions/match", { by, name }))[0] ?? [];
 
 const isAllowed = async (source: string, destination: string): Promise<boolean> =>
   (await get<{ Allowed: boolean }>("connect/intentions/check", { source, destination })).Allowed;
@@ -50,7 +50,7 @@ function unlessRefused(error: unknown): undefined {
  * No route names the default policy, so this checks a connection that no intention matches. Undefined if there is
  * none, or the token may not ask.
  */
-export async function readDefault(rules: readonly Rule[], service: string): Promise<boolean | undefined> {
+export async function readDefault(rules: readonly IntentionRule[], service: string): Promise<boolean | undefined> {
   const destination = [service, ANY].find((name) => !deciding(rules, ANY, name));
   return destination === undefined ? undefined : isAllowed(ANY, destination).catch(unlessRefused);
 }
@@ -81,9 +81,9 @@ export async function explain(source: string, destination: string): Promise<stri
  * @param undo is set for an Undo. It has the entry as it was, if the write deleted it with its last source.
  */
 async function changeSource(
-  connection: Connection,
+  connection: ServiceConnection,
   done: string,
-  change: (old: Source | undefined) => Source | undefined,
+  change: (old: IntentionSourceRow | undefined) => IntentionSourceRow | undefined,
   undo?: { deleted?: IntentionsEntry },
 ): Promise<void> {
   const { destination } = connection;
@@ -93,9 +93,9 @@ async function changeSource(
   const next = change(old);
   const written = withSource(entry, old, next);
   if (written === null && undo && hasOwnSettings(entry))
-    throw new Conflict(`${entryNameOf(destination)} was changed by someone else. Nothing was written.`);
+    throw new EditConflict(`${entryNameOf(destination)} was changed by someone else. Nothing was written.`);
   await writeEntry(entryNameOf(destination), written && entryText(written), stored?.ModifyIndex ?? 0);
-  const putBack = (now: Source | undefined): Source | undefined => {
+  const putBack = (now: IntentionSourceRow | undefined): IntentionSourceRow | undefined => {
     expect(connection, now, next);
     return old && now ? { ...now, Action: old.Action } : old;
   };
@@ -106,14 +106,22 @@ async function changeSource(
 /** Whether deleting the entry would lose more than its sources. */
 export const hasOwnSettings = ({ Meta, JWT }: IntentionsEntry): boolean => Object.keys({ ...Meta, ...JWT }).length > 0;
 
-function expect(connection: Connection, stored: Source | undefined, expected: Partial<Source> | undefined): void {
+function expect(
+  connection: ServiceConnection,
+  stored: IntentionSourceRow | undefined,
+  expected: Partial<IntentionSourceRow> | undefined,
+): void {
   if (hasSameEffect(stored, expected)) return;
   writes.value++;
-  throw new Conflict(`The intention ${pairText(connection)} was changed by someone else. Nothing was written.`);
+  throw new EditConflict(`The intention ${pairText(connection)} was changed by someone else. Nothing was written.`);
 }
 
 /** @param isShown the reader has seen `connection.rule`, so the write must fail if that has changed. */
-export const setIntention = (connection: Connection, Action: "allow" | "deny", isShown: boolean): Promise<void> =>
+export const setIntention = (
+  connection: ServiceConnection,
+  Action: "allow" | "deny",
+  isShown: boolean,
+): Promise<void> =>
   changeSource(connection, `${Action === "allow" ? "Allowed" : "Denied"} calls ${pairText(connection)}`, (old) => {
     if (isShown) expect(connection, old, isOwn(connection) ? connection.rule : undefined);
     if (old?.Permissions?.length)
@@ -123,7 +131,7 @@ export const setIntention = (connection: Connection, Action: "allow" | "deny", i
     return { Name: connection.source, Peer: connection.peer, ...old, Action };
   });
 
-export const removeIntention = (connection: Connection): Promise<void> =>
+export const removeIntention = (connection: ServiceConnection): Promise<void> =>
   changeSource(
     connection,
     `Removed the intention ${pairText(connection)}`,

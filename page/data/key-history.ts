@@ -1,5 +1,5 @@
 // Reads earlier values and deleted keys from the journal, and writes them back.
-import type { JournalRow } from "../../src/causes/changes.ts";
+import type { ChangesRow } from "../../src/causes/changes.ts";
 import type { KeyFields } from "../../src/types/key-fields.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";
 import { type Deletion, lastDeletion, missingOf } from "../model/deletions.ts";
@@ -54,14 +54,14 @@ export async function restoreValue(key: string, old: EarlierValue, stored: KeyEn
 }
 
 /** A page of a history, with the fields that the web UI reads. */
-export type ChangesPage = Omit<History, "Rows"> & { Rows: JournalRow[] };
+export type ChangesPage = Omit<History, "Rows"> & { Rows: ChangesRow[] };
 
 const DELETION_PAGE = 1000;
 const DELETION_PAGES_MAX = 20;
 
 /** The keys below a folder that were last deleted together. Null if the history has none, or there is no history. */
 export async function readLastDeletion(folder: string): Promise<Deletion | null> {
-  let rows: JournalRow[] = [];
+  let rows: ChangesRow[] = [];
   let until: number | undefined;
   for (let pages = 1; ; pages++) {
     const query = { recurse: true, limit: DELETION_PAGE, until };

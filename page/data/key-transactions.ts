@@ -13,7 +13,7 @@ import { api, inTime, messageOf, serverMs } from "./agent.ts";
 import { pathOf, readEntries } from "./keys.ts";
 
 /** One edit cannot be made, so its batch has certainly written nothing. */
-export class Refused extends Error {
+export class RefusedEdit extends Error {
   readonly edit: KeyEdit;
   /** Someone else has changed the key. */
   readonly isConflict: boolean;
@@ -25,9 +25,9 @@ export class Refused extends Error {
   }
 }
 
-function refusalOf(edit: KeyEdit, reason: string): Refused {
+function refusalOf(edit: KeyEdit, reason: string): RefusedEdit {
   const nowMs = serverMs();
-  return new Refused(conflictText(edit, reason, nowMs), edit, isOvertaken(edit, reason, nowMs));
+  return new RefusedEdit(conflictText(edit, reason, nowMs), edit, isOvertaken(edit, reason, nowMs));
 }
 
 interface Step {
@@ -42,7 +42,7 @@ export function stepsOf(batch: readonly KeyEdit[]): Step[] {
     try {
       return { edit, operations: operationsOf(edit, nowMs) };
     } catch (error) {
-      throw new Refused(messageOf(error), edit);
+      throw new RefusedEdit(messageOf(error), edit);
     }
   });
   return steps.filter(({ operations }) => operations.length > 0);

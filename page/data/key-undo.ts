@@ -3,7 +3,7 @@ import { batchesOf, holds, type KeyEdit, OPERATIONS_MAX } from "../model/key-wri
 import { count } from "../model/words.ts";
 import { messageOf } from "./agent.ts";
 import { recountAfter } from "./key-counts.ts";
-import { commit, Refused, stepsOf } from "./key-transactions.ts";
+import { commit, RefusedEdit, stepsOf } from "./key-transactions.ts";
 import { readEntry } from "./keys.ts";
 import { notify, progress } from "./notices.ts";
 import { writes } from "./reads.ts";
@@ -30,7 +30,7 @@ export function undoOf(done: string, edits: readonly KeyEdit[]): () => Promise<v
           expired += batch.length - steps.length;
           queue.splice(0, batch.length);
         } catch (error) {
-          if (!(error instanceof Refused)) throw error;
+          if (!(error instanceof RefusedEdit)) throw error;
           const impossible = await settle(queue, error.edit);
           if (impossible.length > 0) reasons.push(error.message);
           skipped.push(...impossible);

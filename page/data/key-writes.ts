@@ -3,9 +3,9 @@ import { ClientError } from "../../src/client/transport.ts";
 import { fullCodeOf } from "../../src/types/error.ts";
 import { batchesOf, deadlineAfter, type KeyEdit, reverseOf, ttlRefusal } from "../model/key-writes.ts";
 import { isRefusal, messageOf, serverMs, statusOf } from "./agent.ts";
-import { Conflict } from "./conflict.ts";
+import { EditConflict } from "./conflict.ts";
 import { recountAfter } from "./key-counts.ts";
-import { commit, Refused, stepsOf } from "./key-transactions.ts";
+import { commit, RefusedEdit, stepsOf } from "./key-transactions.ts";
 import { expiredText, undoOf } from "./key-undo.ts";
 import { notify, progress } from "./notices.ts";
 
@@ -29,7 +29,7 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[]): Promis
     offerUndo(done);
   } catch (error) {
     const refusal = ttlRefusal(messageOf(error), error instanceof ClientError ? fullCodeOf(error) : undefined);
-    const isCertain = refusal !== null || error instanceof Refused || statusOf(error) === 429 || isRefusal(error);
+    const isCertain = refusal !== null || error instanceof RefusedEdit || statusOf(error) === 429 || isRefusal(error);
     const part = `${reverse.length} of ${edits.length} writes were made.`;
     let outcome = reverse.length > 0 ? `${part} Undo them, then try again.` : "Nothing was written.";
     if (!isCertain) {
@@ -38,7 +38,7 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[]): Promis
       reverse.push(...sent.map((edit) => reverseOf(edit, { ExpiresAt: deadlineAfter(edit, sentMs) })));
       offerUndo(`Not confirmed: ${done}`);
     } else if (reverse.length > 0) offerUndo(part);
-    const Failure = error instanceof Refused && error.isConflict ? Conflict : Error;
+    const Failure = error instanceof RefusedEdit && error.isConflict ? EditConflict : Error;
     throw new Failure(`${refusal ?? messageOf(error)} ${outcome}`, { cause: error });
   } finally {
     progress.value = "";

@@ -2,10 +2,10 @@
 import { signal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Uint64 } from "../../src/types/records.ts";
-import type { JournalRow } from "../../src/causes/changes.ts";
+import type { ChangesRow } from "../../src/causes/changes.ts";
 import { isFolder, type KeyEntry } from "../model/keys.ts";
 import { agent, get, isRefusal } from "./agent.ts";
-import { Feed, type FeedState } from "./feed.ts";
+import { PageFeed, type PageFeedState } from "./feed.ts";
 import { counted, namesAge } from "./key-counts.ts";
 import { useFeed } from "./live.ts";
 import { journal } from "./store.ts";
@@ -19,9 +19,9 @@ const NAMES_MAX = 50_000;
 /** On a Worker each name is a billed row, so only a search reads more. */
 const BILLED_NAMES_MAX = 5000;
 
-function namesBelow(prefix: string, separator?: string): Feed<unknown> {
+function namesBelow(prefix: string, separator?: string): PageFeed<unknown> {
   let readAge = 0;
-  return new Feed({
+  return new PageFeed({
     poll: { path: pathOf(prefix), query: { keys: true, separator }, rows: (name: string) => [[name, true]] },
     reading: () => void (readAge = namesAge.peek()),
     follow: (feed, index, stop) => followNames(prefix, index, stop, separator ? null : feed, readAge),
@@ -37,11 +37,11 @@ function followNames(
   prefix: string,
   index: Uint64,
   stop: AbortSignal,
-  feed: Feed<unknown> | null,
+  feed: PageFeed<unknown> | null,
   readAge: number,
 ): Promise<void> | undefined {
   if (journal.peek().error !== undefined || stop.aborted) return undefined;
-  let rows: readonly JournalRow[] | undefined;
+  let rows: readonly ChangesRow[] | undefined;
   let seen = 0;
   let unsubscribe: () => void;
   let forget: () => void;
@@ -77,7 +77,11 @@ allNames.state.subscribe(({ rows, error }) => {
 });
 
 /** The names of all keys. If there are too many, `isWhole` is false and only the children of `folder` are listed. */
-export function useNames(folder: string, isWanted = true, isSearch = false): FeedState<unknown> & { isWhole: boolean } {
+export function useNames(
+  folder: string,
+  isWanted = true,
+  isSearch = false,
+): PageFeedState<unknown> & { isWhole: boolean } {
   const namesMax = agent.value?.Sleeps && !isSearch ? BILLED_NAMES_MAX : NAMES_MAX;
   const isWhole = !byFolder.value && (counted.value?.value.Keys ?? 0) <= namesMax;
   const state = useFeed(
@@ -88,10 +92,10 @@ export function useNames(folder: string, isWanted = true, isSearch = false): Fee
 }
 
 /** Follows one key, or all keys below a folder. */
-export function useEntries(name: string, isWanted = true): FeedState<KeyEntry> {
+export function useEntries(name: string, isWanted = true): PageFeedState<KeyEntry> {
   const recurse = isFolder(name);
-  const create = (): Feed<KeyEntry> =>
-    new Feed({
+  const create = (): PageFeed<KeyEntry> =>
+    new PageFeed({
       of: pathOf(name) + (recurse ? "?recurse" : ""),
       poll: { path: pathOf(name), query: { recurse }, rows: (entry: KeyEntry) => [[entry.Key, entry]] },
     });

@@ -3,18 +3,18 @@ import { effect } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 import { agent } from "./agent.ts";
 import { isSeen } from "./connection.ts";
-import type { Feed, FeedState } from "./feed.ts";
+import type { PageFeed, PageFeedState } from "./feed.ts";
 import { grants } from "./rights.ts";
 import { stream } from "./stream.ts";
 
-const users = new Map<Feed<unknown>, number>();
-const polls = new Map<Feed<unknown>, AbortController>();
+const users = new Map<PageFeed<unknown>, number>();
+const polls = new Map<PageFeed<unknown>, AbortController>();
 let timer = 0;
 let canStream = true;
-let open: { feeds: Feed<unknown>[]; stop: AbortController } | undefined;
+let open: { feeds: PageFeed<unknown>[]; stop: AbortController } | undefined;
 
 /** Follows a feed while the component is shown. */
-export function useFeed<T>(feed: Feed<T>, isWanted = true): FeedState<T> {
+export function useFeed<T>(feed: PageFeed<T>, isWanted = true): PageFeedState<T> {
   useLayoutEffect(() => {
     if (!isWanted) return undefined;
     use(feed, 1);
@@ -23,7 +23,7 @@ export function useFeed<T>(feed: Feed<T>, isWanted = true): FeedState<T> {
   return feed.state.value;
 }
 
-export function use(feed: Feed<unknown>, step: 1 | -1): void {
+export function use(feed: PageFeed<unknown>, step: 1 | -1): void {
   users.set(feed, (users.get(feed) ?? 0) + step);
   if (users.get(feed) === 0) users.delete(feed);
   schedule();
@@ -42,7 +42,7 @@ function reconnect(): void {
   keepPolling(wanted.filter((feed) => !streamed.includes(feed)));
 }
 
-function keepStreaming(feeds: Feed<unknown>[]): void {
+function keepStreaming(feeds: PageFeed<unknown>[]): void {
   if (feeds.length === open?.feeds.length && feeds.every((feed) => open?.feeds.includes(feed))) return;
   open?.stop.abort();
   const stop = new AbortController();
@@ -56,7 +56,7 @@ function keepStreaming(feeds: Feed<unknown>[]): void {
 }
 
 /** Makes a feed follow another watch. */
-export function retarget(feed: Feed<unknown>, of: string): void {
+export function retarget(feed: PageFeed<unknown>, of: string): void {
   feed.source.of = of;
   feed.id = "";
   reopen();
@@ -68,7 +68,7 @@ function reopen(): void {
   schedule();
 }
 
-function keepPolling(polled: Feed<unknown>[]): void {
+function keepPolling(polled: PageFeed<unknown>[]): void {
   for (const [feed, stop] of polls) {
     if (polled.includes(feed)) continue;
     stop.abort();

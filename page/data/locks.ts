@@ -1,24 +1,24 @@
 // The locked keys, and the time that sessions have left.
 import type { KeyEntry } from "../model/keys.ts";
 import { agent, get } from "./agent.ts";
-import { Feed, type FeedState } from "./feed.ts";
+import { PageFeed, type PageFeedState } from "./feed.ts";
 import { useEntries, useNames } from "./keys.ts";
 import { useFeed } from "./live.ts";
 import { useRead } from "./reads.ts";
 
-export type Lock = Pick<KeyEntry, "Key" | "Session">;
+export type ListedLock = Pick<KeyEntry, "Key" | "Session">;
 
 /** On a Consul, finding locks means reading values, so a larger store is searched one folder at a time. */
 const SEARCHED_KEYS_MAX = 5000;
 const EXPIRY_READ_MS = 2000;
 
-const lockFeed = new Feed<Lock>({
+const lockFeed = new PageFeed<ListedLock>({
   of: "internal/ui/locks",
-  poll: { path: "internal/ui/locks", rows: (lock: Lock) => [[lock.Key, lock]] },
+  poll: { path: "internal/ui/locks", rows: (lock: ListedLock) => [[lock.Key, lock]] },
 });
 
 /** The rows include all locks below `folder`, and may include other keys. */
-export function useLocks(folder: string): { entries: FeedState<Lock>; isTooLarge: boolean } {
+export function useLocks(folder: string): { entries: PageFeedState<ListedLock>; isTooLarge: boolean } {
   const isConsul = agent.value?.isConsul === true;
   const listed = useFeed(lockFeed, !isConsul);
   const mustSearch = isConsul || listed.error !== undefined;

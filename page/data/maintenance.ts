@@ -1,11 +1,11 @@
 // Starts and ends maintenance. The API has no compare-and-set for it, so each write first reads the check.
 import { type CheckRow, statusOfCheck } from "../../src/causes/catalog.ts";
 import { get, put } from "./agent.ts";
-import { Conflict } from "./conflict.ts";
+import { EditConflict } from "./conflict.ts";
 import { notify } from "./notices.ts";
 
 /** A node, or an instance on it. */
-export interface Subject {
+export interface MaintenanceSubject {
   readonly node: string;
   /** Empty for the node itself. */
   readonly id: string;
@@ -13,13 +13,13 @@ export interface Subject {
 
 type Spell = CheckRow & { CreateIndex: number };
 
-async function readSpell({ node, id }: Subject): Promise<Spell | undefined> {
+async function readSpell({ node, id }: MaintenanceSubject): Promise<Spell | undefined> {
   const checks = await get<Spell[] | null>(`health/node/${encodeURIComponent(node)}`, { consistent: true });
   return checks?.find((check) => check.ServiceID === id && statusOfCheck(check) === "maintenance");
 }
 
 /** Starts maintenance with a reason, or ends it with null. */
-async function set({ node, id }: Subject, reason: string | null): Promise<void> {
+async function set({ node, id }: MaintenanceSubject, reason: string | null): Promise<void> {
   // The agent may have been rolled back since the page loaded. Only agents with this route know `?node=`.
   if ((await get("internal/ui/self", {}, null)) === null)
     throw new Error(`The agent that serves this web UI cannot forward the request. Run "proconsul maint" on ${node}.`);
@@ -28,9 +28,13 @@ async function set({ node, id }: Subject, reason: string | null): Promise<void> 
 }
 
 /** Ends the maintenance that is `shown`, or starts one if none is, and offers to undo that. */
-export async function toggleMaintenance(subject: Subject, shown: CheckRow | undefined, reason: string): Promise<void> {
+export async function toggleMaintenance(
+  subject: MaintenanceSubject,
+  shown: CheckRow | undefined,
+  reason: string,
+): Promise<void> {
   const name = subject.id || subject.node;
-  const changed = new Conflict(`Someone else has changed the maintenance of ${name}. Nothing was written.`);
+  const changed = new EditConflict(`Someone else has changed the maintenance of ${name}. Nothing was written.`);
   const before = await readSpell(subject);
   if (!before !== !shown || (before?.Notes ?? "") !== (shown?.Notes ?? "")) throw changed;
   await set(subject, before ? null : reason);

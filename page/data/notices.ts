@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { messageOf } from "./agent.ts";
 import { writes } from "./reads.ts";
 
-export interface Notice {
+export interface PageNotice {
   readonly text: string;
   readonly undo?: () => Promise<unknown>;
   readonly isError?: boolean;
@@ -12,16 +12,16 @@ export interface Notice {
 const UNDO_MS = 600_000;
 const BRIEF_MS = 4000;
 
-export const notices = signal<readonly Notice[]>([]);
+export const notices = signal<readonly PageNotice[]>([]);
 /** How far a long write has got. */
 export const progress = signal("");
 
 /** The notice whose Undo is running. */
-export const undoing = signal<Notice | null>(null);
-const timers = new WeakMap<Notice, number>();
+export const undoing = signal<PageNotice | null>(null);
+const timers = new WeakMap<PageNotice, number>();
 
 /** The notice stays until its Undo has worked, however long that takes. */
-export async function undo(notice: Notice): Promise<void> {
+export async function undo(notice: PageNotice): Promise<void> {
   if (undoing.value !== null) return;
   clearTimeout(timers.get(notice));
   undoing.value = notice;
@@ -29,11 +29,11 @@ export async function undo(notice: Notice): Promise<void> {
   dismiss(notice);
 }
 
-export function dismiss(notice: Notice): void {
+export function dismiss(notice: PageNotice): void {
   notices.value = notices.value.filter((other) => other !== notice);
 }
 
-function show(notice: Notice): void {
+function show(notice: PageNotice): void {
   notices.value = [...notices.value.filter((other) => other.undo), notice];
   const showMs = notice.undo || notice.isError ? UNDO_MS : BRIEF_MS;
   timers.set(
@@ -43,7 +43,7 @@ function show(notice: Notice): void {
 }
 
 /** Reports a write, and what is wrong with its result. */
-export function notify(text: string, undo?: Notice["undo"], warning = ""): void {
+export function notify(text: string, undo?: PageNotice["undo"], warning = ""): void {
   writes.value++;
   show({ text, undo });
   if (warning) show({ text: warning, isError: true });

@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { agent, isRefusal } from "./agent.ts";
 import { isSeen, lostSince, noLeaderSince } from "./connection.ts";
 
-export interface Reading<T> {
+export interface PageReading<T> {
   readonly value?: T;
   readonly isLoaded: boolean;
   readonly error?: unknown;
@@ -24,8 +24,8 @@ export function useRead<T>(
   read: () => Promise<T>,
   version?: unknown,
   everyMs: number | ((last: T) => number) = 10_000,
-): Reading<T> {
-  const [state, setState] = useState<Reading<T> & { name?: string }>({ isLoaded: false });
+): PageReading<T> {
+  const [state, setState] = useState<PageReading<T> & { name?: string }>({ isLoaded: false });
   useEffect(() => {
     let isCurrent = true;
     let timer = 0;
@@ -53,7 +53,9 @@ export function useRead<T>(
 const CALM_MS = 10_000;
 const CALM_BURST = 5;
 
-/** Follows a value, but at most five times in ten seconds. As a `version`, it keeps a busy key from causing many reads. */
+/**
+ * Follows a value, but at most five times in ten seconds. As a `version`, it keeps a busy key from causing many reads.
+ */
 export function useCalm<T>(value: T): T {
   const [, redraw] = useState({});
   const calm = useRef({ value, changes: 0 }).current;

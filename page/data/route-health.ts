@@ -2,10 +2,10 @@
 import { computed, effect } from "@preact/signals";
 import type { RouteHealth, RouteProblem } from "../../src/types/route-health.ts";
 import { agent } from "./agent.ts";
-import { Feed } from "./feed.ts";
+import { PageFeed } from "./feed.ts";
 import { use } from "./live.ts";
 
-const feed = new Feed<RouteProblem>({
+const feed = new PageFeed<RouteProblem>({
   of: "routes/health",
   poll: { path: "routes/health", rows: ({ Problems }: RouteHealth) => Problems.map((row, at) => [`${at}`, row]) },
 });

@@ -9,7 +9,7 @@ import { api, get, inTime, statusOf } from "./agent.ts";
 import { lastConfigChange } from "./config.ts";
 import { now } from "./connection.ts";
 import { unlessOff } from "./intentions.ts";
-import { type Reading, useRead } from "./reads.ts";
+import { type PageReading, useRead } from "./reads.ts";
 import { catalog, journal } from "./store.ts";
 
 const SOON_MS = 1000;
@@ -27,8 +27,8 @@ function useReadInView<T>(
   read: () => Promise<T>,
   version: string,
   everyMs?: number | ((last: T) => number),
-): Reading<T> {
-  const last = useRef<Reading<T>>({ isLoaded: false });
+): PageReading<T> {
+  const last = useRef<PageReading<T>>({ isLoaded: false });
   const key = name + version;
   const shared = (): Promise<T> =>
     isInView.peek() || !(last.current.isLoaded || last.current.error)
@@ -38,7 +38,7 @@ function useReadInView<T>(
 }
 
 /** The value is null if the agent has no chains, or they are off. */
-export function useChain(isInView: Signal<boolean>, service: string): Reading<DiscoveryChain | null> {
+export function useChain(isInView: Signal<boolean>, service: string): PageReading<DiscoveryChain | null> {
   const path = `discovery-chain/${encodeURIComponent(service)}`;
   const read = () =>
     get<{ Chain: DiscoveryChain } | null>(path, { bounded: true }, null).then((to) => to && to.Chain, unlessOff);

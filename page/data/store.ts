@@ -1,7 +1,7 @@
 // The live data that several views share.
 import { computed, effect } from "@preact/signals";
 import { CatalogBuilder, type CatalogRow, type CheckRow, worstFirst } from "../../src/causes/catalog.ts";
-import type { JournalRow } from "../../src/causes/changes.ts";
+import type { ChangesRow } from "../../src/causes/changes.ts";
 import {
   failingSinceMs,
   isObjectItself,
@@ -13,15 +13,15 @@ import {
 } from "../../src/causes/overview.ts";
 import { byUrgency, problemsOf } from "../../src/causes/problems.ts";
 import { marked, withRoutes } from "../../src/causes/routes.ts";
-import { History } from "../model/journal.ts";
+import { ReceivedHistory } from "../model/journal.ts";
 import { agent, isObject } from "./agent.ts";
-import { Feed } from "./feed.ts";
+import { PageFeed } from "./feed.ts";
 import { retarget, use } from "./live.ts";
 import { doubtRights } from "./rights.ts";
 import { followRoutes, routeProblems } from "./route-health.ts";
 
 const builder = new CatalogBuilder();
-const catalogFeed = new Feed<CatalogRow>({
+const catalogFeed = new PageFeed<CatalogRow>({
   of: "internal/ui/nodes?flat",
   poll: {
     path: "internal/ui/nodes",
@@ -52,8 +52,8 @@ let depth = 0;
 let isCut = false;
 const journalPath = (): string => `changes?limit=${DEPTHS[depth]}&fold`;
 
-const history = new History();
-const journalFeed = new Feed<JournalRow>({
+const history = new ReceivedHistory();
+const journalFeed = new PageFeed<ChangesRow>({
   of: journalPath(),
   apply(changes, whole) {
     if (whole) {
@@ -88,7 +88,7 @@ export const lastChangeMs = (kind: string, name: string): number | undefined =>
   journal.value.history.lastMs(kind, name);
 
 /** The server remembers when a check began to fail for longer than it keeps the row. */
-const sinceFeed = new Feed<SinceRow>({ of: "health/since" });
+const sinceFeed = new PageFeed<SinceRow>({ of: "health/since" });
 
 export function statusSinceMs(check: CheckRow): number | undefined {
   const key = `${check.Node}/${check.CheckID}`;
@@ -104,7 +104,7 @@ export const problems = computed(() =>
 );
 export const openProblems = computed(() => problems.value.filter(isOpen));
 
-export interface Session {
+export interface SignIn {
   ID: string;
   Name: string;
   Node: string;
@@ -112,9 +112,9 @@ export interface Session {
   Behavior: string;
   OutlivesNode?: boolean;
 }
-export const sessionFeed = new Feed<Session>({
+export const sessionFeed = new PageFeed<SignIn>({
   of: "session/list",
-  poll: { path: "session/list", rows: (session: Session) => [[session.ID, session]] },
+  poll: { path: "session/list", rows: (session: SignIn) => [[session.ID, session]] },
 });
 
 const RECENT_MS = 3_600_000;

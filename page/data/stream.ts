@@ -1,10 +1,10 @@
 // Follows several feeds over one connection (docs/watching.md), because a browser allows only six to an agent.
 import { canUnpack } from "../../src/client/watch/frames.ts";
-import { type Message, messagesOf } from "../../src/client/watch/watch-stream.ts";
+import { type StreamMessage, messagesOf } from "../../src/client/watch/watch-stream.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import { agent, api, isRefusal } from "./agent.ts";
 import { heardMs, lostSince, pause, report } from "./connection.ts";
-import { type Feed, type FeedChange, REFUSED_RETRY_MS, RETRY_MS, type StateFields } from "./feed.ts";
+import { type PageFeed, type FeedChange, REFUSED_RETRY_MS, RETRY_MS, type StateFields } from "./feed.ts";
 
 /** The server sends something about every 25 s. */
 const SILENT_MS = 45_000;
@@ -12,13 +12,13 @@ const SILENT_MS = 45_000;
 const FIRST_MS = 20_000;
 const NO_ID = "-";
 
-type NamedMessage = Partial<Omit<Message, "Event">> &
+type NamedMessage = Partial<Omit<StreamMessage, "Event">> &
   StateFields & { Event?: string; Of?: string; Status?: number; Code?: string };
 
 let hasWorked = false;
 
 /** Reconnects until `stop` aborts. Returns earlier only if streams cannot be used. */
-export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal): Promise<void> {
+export async function stream(feeds: readonly PageFeed<unknown>[], stop: AbortSignal): Promise<void> {
   while (!stop.aborted) {
     const silence = new AbortController();
     try {
@@ -45,7 +45,7 @@ export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal)
 
 /** Resolves with true if every watch was refused, as they are for an unknown token. */
 async function read(
-  feeds: readonly Feed<unknown>[],
+  feeds: readonly PageFeed<unknown>[],
   stop: AbortSignal,
   silence: AbortController,
   once: boolean,

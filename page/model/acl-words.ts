@@ -10,10 +10,10 @@ export const NOUNS = {
   "auth-methods": "auth method",
   "binding-rules": "binding rule",
 };
-export type Kind = keyof typeof NOUNS;
+export type AclRecordKind = keyof typeof NOUNS;
 
 /** "auth methods". */
-export const pluralOf = (kind: Kind): string => kind.replace("-", " ");
+export const pluralOf = (kind: AclRecordKind): string => kind.replace("-", " ");
 
 /** The lists of a token or a role that give it rules. */
 export const GRANT_NOUNS = {

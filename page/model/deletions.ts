@@ -1,5 +1,5 @@
 // Finds the keys that were last deleted together, in a folder's history.
-import { type JournalRow, timeOf } from "../../src/causes/changes.ts";
+import { type ChangesRow, timeOf } from "../../src/causes/changes.ts";
 
 /** A large folder goes in several writes, and a script may delete one key at a time. */
 const PAUSE_MS_MAX = 10_000;
@@ -7,19 +7,19 @@ const PAUSE_MS_MAX = 10_000;
 export interface Deletion {
   readonly keys: Set<string>;
   /** Its first write. */
-  readonly first: JournalRow;
+  readonly first: ChangesRow;
   /** False if older rows may belong to it. */
   readonly isWhole: boolean;
 }
 
 /** A key that is given a TTL leaves the history too. */
-export const isDeletion = ({ Kind, After, ExpiresAt }: JournalRow): boolean => Kind === "kv" && !After && !ExpiresAt;
+export const isDeletion = ({ Kind, After, ExpiresAt }: ChangesRow): boolean => Kind === "kv" && !After && !ExpiresAt;
 
 /** A single key, such as a lock that came and went, counts only if these rows have no larger deletion. */
-export function lastDeletion(newestFirst: readonly JournalRow[]): Deletion | null {
+export function lastDeletion(newestFirst: readonly ChangesRow[]): Deletion | null {
   let single: Deletion | null = null;
   let keys = new Set<string>();
-  let first: JournalRow | undefined;
+  let first: ChangesRow | undefined;
   for (const row of newestFirst) {
     // Before a write of one of its keys, that key had another value or none.
     if (first && (keys.has(row.Key) || timeOf(first) - timeOf(row) > PAUSE_MS_MAX)) {

@@ -8,7 +8,10 @@ import { byName } from "./words.ts";
 /** The name that stands for every service. */
 export const ANY = "*";
 
-export type Rule = Pick<Intention, "SourceName" | "SourcePeer" | "DestinationName" | "Action" | "Permissions"> &
+export type IntentionRule = Pick<
+  Intention,
+  "SourceName" | "SourcePeer" | "DestinationName" | "Action" | "Permissions"
+> &
   Partial<Pick<Intention, "Description">>;
 
 /** The store ignores the case of a destination, but not that of a source. */
@@ -16,7 +19,12 @@ const isSame = (a: string, b: string): boolean => fold(a) === fold(b);
 const fold = (name: string): string => name.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 
 /** The most specific intention for a connection. An exact destination counts for more than an exact source. */
-export function deciding(rules: readonly Rule[], source: string, destination: string, peer?: string): Rule | undefined {
+export function deciding(
+  rules: readonly IntentionRule[],
+  source: string,
+  destination: string,
+  peer?: string,
+): IntentionRule | undefined {
   for (const to of [destination, ANY])
     for (const from of [source, ANY]) {
       const found = rules.find(
@@ -28,18 +36,18 @@ export function deciding(rules: readonly Rule[], source: string, destination: st
 }
 
 /** A connection, with the intention that decides it. Without one, the default policy does. */
-export interface Connection {
+export interface ServiceConnection {
   readonly source: string;
   readonly peer?: string;
   readonly destination: string;
-  readonly rule: Rule | undefined;
+  readonly rule: IntentionRule | undefined;
 }
 
 /** Whether the deciding intention names exactly this connection, and not a wildcard that covers it. */
-export const isOwn = ({ source, destination, rule }: Connection): boolean =>
+export const isOwn = ({ source, destination, rule }: ServiceConnection): boolean =>
   rule?.SourceName === source && isSame(rule.DestinationName, destination);
 
-export const connectionOf = (rule: Rule): Connection => ({
+export const connectionOf = (rule: IntentionRule): ServiceConnection => ({
   source: rule.SourceName,
   peer: rule.SourcePeer,
   destination: rule.DestinationName,
@@ -50,10 +58,14 @@ export const connectionOf = (rule: Rule): Connection => ({
  * The connections to a service or from it that differ from the rest, by name. The last one stands for all others.
  * @param rules the service's matches on that side, wildcards included.
  */
-export function connectionsOf(rules: readonly Rule[], service: string, side: "source" | "destination"): Connection[] {
+export function connectionsOf(
+  rules: readonly IntentionRule[],
+  service: string,
+  side: "source" | "destination",
+): ServiceConnection[] {
   const isCallers = side === "destination";
-  const otherOf = (rule: Rule): string => (isCallers ? rule.SourceName : rule.DestinationName);
-  const connect = (other: string, peer?: string): Connection => {
+  const otherOf = (rule: IntentionRule): string => (isCallers ? rule.SourceName : rule.DestinationName);
+  const connect = (other: string, peer?: string): ServiceConnection => {
     const [source, destination] = isCallers ? [other, service] : [service, other];
     return { source, peer, destination, rule: deciding(rules, source, destination, peer) };
   };
@@ -67,7 +79,11 @@ export function connectionsOf(rules: readonly Rule[], service: string, side: "so
 }
 
 /** The connections whose outcome would change if `added` got an intention with this action. */
-export const overriddenBy = (added: Connection, Action: string, others: readonly Connection[]): Connection[] =>
+export const overriddenBy = (
+  added: ServiceConnection,
+  Action: string,
+  others: readonly ServiceConnection[],
+): ServiceConnection[] =>
   others.filter(({ source, destination, peer, rule }) => {
     const fresh = { SourceName: added.source, DestinationName: added.destination, Action };
     return rule && rule.Action !== Action && deciding([fresh, rule], source, destination, peer) === fresh;
@@ -77,7 +93,7 @@ export const nameOf = (name: string, peer?: string): string =>
   (name === ANY ? "any service" : name) + (peer ? ` of the peer ${peer}` : "");
 
 /** "from web to any service". */
-export const pairText = ({ source, peer, destination }: Omit<Connection, "rule">): string =>
+export const pairText = ({ source, peer, destination }: Omit<ServiceConnection, "rule">): string =>
   `from ${nameOf(source, peer)} to ${nameOf(destination)}`;
 
 interface Permission {
@@ -100,7 +116,7 @@ export function permissionText(permission: unknown): string {
 }
 
 /** One source of an entry. Fields that the page does not know are kept. */
-export interface Source {
+export interface IntentionSourceRow {
   Name: string;
   Peer?: string;
   Action?: string;
@@ -111,24 +127,30 @@ export interface Source {
 export interface IntentionsEntry {
   Kind: string;
   Name: string;
-  Sources: Source[];
+  Sources: IntentionSourceRow[];
   ModifyIndex?: number;
   Meta?: object;
   JWT?: Permission["JWT"];
 }
 
-export const sourceIn = (entry: IntentionsEntry | null, { source, peer }: Connection): Source | undefined =>
+export const sourceIn = (
+  entry: IntentionsEntry | null,
+  { source, peer }: ServiceConnection,
+): IntentionSourceRow | undefined =>
   entry?.Sources.find(({ Name, Peer }) => Name === source && (Peer || undefined) === peer);
 
 /** Whether two intentions, either of which may be missing, allow and deny the same. */
-export const hasSameEffect = (a: Partial<Source> | undefined, b: Partial<Source> | undefined): boolean =>
+export const hasSameEffect = (
+  a: Partial<IntentionSourceRow> | undefined,
+  b: Partial<IntentionSourceRow> | undefined,
+): boolean =>
   isSameEntry({ Action: a?.Action, Permissions: a?.Permissions }, { Action: b?.Action, Permissions: b?.Permissions });
 
 /** The entry with one source replaced, added or removed. Null if none is left, because an entry needs one. */
 export function withSource(
   entry: IntentionsEntry,
-  old: Source | undefined,
-  next: Source | undefined,
+  old: IntentionSourceRow | undefined,
+  next: IntentionSourceRow | undefined,
 ): IntentionsEntry | null {
   const sources = old ? entry.Sources.map((each) => (each === old ? next : each)) : [...entry.Sources, next];
   const Sources = sources.filter((each) => each !== undefined);

@@ -2,29 +2,29 @@
 import { RUN_KEPT, Runs } from "../../src/causes/busy-keys.ts";
 import type { Catalog, CheckRow } from "../../src/causes/catalog.ts";
 import {
-  type Change,
+  type ChangeLine,
   changeBefore,
   changeOf,
   changesStatus,
-  type JournalRow,
+  type ChangesRow,
   timeOf,
 } from "../../src/causes/changes.ts";
 import type { HealthProblem } from "../../src/causes/problems.ts";
-import { foldLocks, type Line } from "./lock-bursts.ts";
+import { foldLocks, type ChangeListLine } from "./lock-bursts.ts";
 import { compare } from "./words.ts";
 
 const ROWS_MAX = 10_000;
 
 /** The lines for these changes, newest first. A busy key has one line, and so has a folder of busy locks. */
-export function linesOf(oldestFirst: readonly Change[]): Line[] {
-  const runs = new Runs<Change>();
+export function linesOf(oldestFirst: readonly ChangeLine[]): ChangeListLine[] {
+  const runs = new Runs<ChangeLine>();
   const placed = oldestFirst.toReversed().map((change) => {
     const { Kind, Key, Before, After } = change.row;
     const run = Kind === "kv" ? runs.of(Key, Before, After, change.atMs) : [];
     run.push(change);
     return { change, run };
   });
-  const lines = placed.flatMap(({ change, run }): Line[] => {
+  const lines = placed.flatMap(({ change, run }): ChangeListLine[] => {
     if (run.length <= RUN_KEPT && !run.at(-1)!.row.Folded)
       return [{ change, changes: [change], earlier: 0, key: change }];
     if (change !== run[0]) return [];
@@ -38,25 +38,25 @@ export function linesOf(oldestFirst: readonly Change[]): Line[] {
     ];
   });
   // Busy keys stand first in their minute, by name. In the order of time they would swap places all the time.
-  const rank = ({ change, earlier, burst }: Line): string =>
+  const rank = ({ change, earlier, burst }: ChangeListLine): string =>
     burst ? `0 ${burst.folder}` : earlier ? `0 ${change.name} ${change.kind}` : "1";
   return foldLocks(lines).sort((a, b) => minuteOf(b.change) - minuteOf(a.change) || compare(rank(a), rank(b)));
 }
 
-export const minuteOf = (change?: Change): number => Math.floor((change?.atMs ?? 0) / 60_000);
+export const minuteOf = (change?: ChangeLine): number => Math.floor((change?.atMs ?? 0) / 60_000);
 
 /** The rows received so far, oldest first. */
-export class History {
-  changes: Change[] = [];
+export class ReceivedHistory {
+  changes: ChangeLine[] = [];
   /** A new array after each reset. */
-  rows: JournalRow[] = [];
+  rows: ChangesRow[] = [];
   /** Nothing is known before this time. */
   beginsMs = 0;
   /** It has let go of rows that the server may still have. */
   hasDropped = false;
   readonly #times = new Map<string, number>();
 
-  add(row: JournalRow): void {
+  add(row: ChangesRow): void {
     const atMs = timeOf(row);
 
     this.rows.push(row);
@@ -74,8 +74,8 @@ export class History {
 
   /** Folds busy keys as the server does, so that the oldest rows go only if that is not enough. */
   #shrink(): void {
-    const runs = new Runs<JournalRow>();
-    const kept: JournalRow[] = [];
+    const runs = new Runs<ChangesRow>();
+    const kept: ChangesRow[] = [];
     for (const row of this.rows.toReversed()) {
       const run = row.Kind === "kv" ? runs.of(row.Key, row.Before, row.After, timeOf(row)) : [];
       const oldest = run[RUN_KEPT - 1];
@@ -89,7 +89,7 @@ export class History {
     this.hasDropped ||= kept.length > ROWS_MAX;
   }
 
-  reset(beginsMs: number, rows: readonly JournalRow[] = []): void {
+  reset(beginsMs: number, rows: readonly ChangesRow[] = []): void {
     this.beginsMs = beginsMs;
     this.changes = [];
     this.rows = [];
@@ -103,7 +103,7 @@ export class History {
   }
 
   /** The last key, entry or registration with the service's name that changed shortly before it failed. */
-  hint(problem: HealthProblem): Change | undefined {
+  hint(problem: HealthProblem): ChangeLine | undefined {
     return changeBefore(problem, this.changes);
   }
 

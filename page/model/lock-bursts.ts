@@ -1,32 +1,32 @@
 // Folds the locks of one folder into one line, so that a lock for each order or job does not bury all other changes.
 import { PAUSE_MS, RUN_KEPT } from "../../src/causes/busy-keys.ts";
-import type { Change } from "../../src/causes/changes.ts";
+import type { ChangeLine } from "../../src/causes/changes.ts";
 
 /** One line of the list: a change, and the number of similar ones before it that it stands for. */
-export interface Line {
-  readonly change: Change;
+export interface ChangeListLine {
+  readonly change: ChangeLine;
   readonly earlier: number;
   /** Stays the same while a busy key or folder goes on changing. */
   readonly key: unknown;
   /** The changes behind the line that the page holds. */
-  readonly changes: readonly Change[];
+  readonly changes: readonly ChangeLine[];
   /** Set if the line stands for the locks of several keys. */
-  readonly burst?: { readonly folder: string; readonly lines: readonly Line[] };
+  readonly burst?: { readonly folder: string; readonly lines: readonly ChangeListLine[] };
 }
 
-const newestFirst = (a: Line, b: Line): number => b.change.row.Index - a.change.row.Index;
+const newestFirst = (a: ChangeListLine, b: ChangeListLine): number => b.change.row.Index - a.change.row.Index;
 
 /**
  * The deepest folder with too many lines takes them, so `app/leader` stays apart from `app/orders/*`. What is left
  * counts towards the folder above, which catches `jobs/ID/.lock`. Top-level folders never share a line.
  */
-export function foldLocks(lines: readonly Line[]): Line[] {
+export function foldLocks(lines: readonly ChangeListLine[]): ChangeListLine[] {
   const locked = new Set(lines.filter(({ change }) => change.kind === "locks").map(({ change }) => change.name));
   const deletions = new Map<number, number>();
   for (const { change } of lines)
     if (change.mark === "−") deletions.set(change.row.Index, (deletions.get(change.row.Index) ?? 0) + 1);
   // Clients create and delete a lock's key, one at a time. A semaphore lists its holders in `.lock`.
-  const isLocking = ({ change: { kind, mark, name, row } }: Line): boolean =>
+  const isLocking = ({ change: { kind, mark, name, row } }: ChangeListLine): boolean =>
     !(mark === "−" && deletions.get(row.Index)! > 1) &&
     (kind === "locks" || (kind === "keys" && (name.endsWith("/.lock") || (mark !== "~" && locked.has(name)))));
   const folded = byOutcome(lines.filter(isLocking)).flatMap((alike) => foldBelow("", alike));
@@ -35,10 +35,10 @@ export function foldLocks(lines: readonly Line[]): Line[] {
 }
 
 /** Locks that are still held, and those that the leader has ended, must not vanish among the released ones. */
-function byOutcome(lines: readonly Line[]): Line[][] {
-  const held: Line[] = [];
-  const lost: Line[] = [];
-  const released: Line[] = [];
+function byOutcome(lines: readonly ChangeListLine[]): ChangeListLine[][] {
+  const held: ChangeListLine[] = [];
+  const lost: ChangeListLine[] = [];
+  const released: ChangeListLine[] = [];
   const seen = new Set<string>();
   for (const line of lines.toSorted(newestFirst)) {
     const { name, row } = line.change;
@@ -53,10 +53,10 @@ function byOutcome(lines: readonly Line[]): Line[][] {
 /** Keys come from users, and the recursion must end before the stack does. */
 const FOLDER_LENGTH_MAX = 512;
 
-function foldBelow(folder: string, lines: Line[]): Line[] {
+function foldBelow(folder: string, lines: ChangeListLine[]): ChangeListLine[] {
   if (lines.length <= RUN_KEPT || folder.length > FOLDER_LENGTH_MAX) return lines;
-  const own: Line[] = [];
-  const children = new Map<string, Line[]>();
+  const own: ChangeListLine[] = [];
+  const children = new Map<string, ChangeListLine[]>();
   for (const line of lines) {
     const { name } = line.change;
     const child = name.slice(0, name.indexOf("/", folder.length) + 1);
@@ -65,12 +65,12 @@ function foldBelow(folder: string, lines: Line[]): Line[] {
     else children.set(child, [line]);
   }
   const below = [...children].flatMap(([child, inside]) => foldBelow(child, inside));
-  const fold = (some: Line[]): Line[] => splitAtPauses(some).flatMap((run) => foldRun(folder, run));
+  const fold = (some: ChangeListLine[]): ChangeListLine[] => splitAtPauses(some).flatMap((run) => foldRun(folder, run));
   return folder === "" ? [...fold(own), ...below] : fold([...own, ...below]);
 }
 
-function splitAtPauses(lines: readonly Line[]): Line[][] {
-  const runs: Line[][] = [];
+function splitAtPauses(lines: readonly ChangeListLine[]): ChangeListLine[][] {
+  const runs: ChangeListLine[][] = [];
   let oldestMs = Infinity;
   for (const line of lines.toSorted(newestFirst)) {
     if (oldestMs - line.change.atMs > PAUSE_MS) runs.push([]);
@@ -80,7 +80,7 @@ function splitAtPauses(lines: readonly Line[]): Line[][] {
   return runs;
 }
 
-function foldRun(folder: string, run: Line[]): Line | Line[] {
+function foldRun(folder: string, run: ChangeListLine[]): ChangeListLine | ChangeListLine[] {
   const { change } = run[0]!;
   if (run.length <= RUN_KEPT || run.every((line) => line.change.name === change.name)) return run;
   const lines = run.flatMap((line) => line.burst?.lines ?? line).sort(newestFirst);

@@ -19,7 +19,7 @@ interface Share {
   readonly note: string;
 }
 
-export interface Route {
+export interface PageRoute {
   readonly requests: string;
   readonly conditions: string;
   readonly shares: readonly Share[];
@@ -53,7 +53,7 @@ function actionText(to: RouteDestination): string {
 }
 
 /** The routes in the order in which they are tried. The last one matches everything. */
-export function routesOf({ StartNode, Nodes, Targets, Protocol }: DiscoveryChain): Route[] {
+export function routesOf({ StartNode, Nodes, Targets, Protocol }: DiscoveryChain): PageRoute[] {
   const start = Nodes[StartNode]!;
   // A resolver's timeout applies only if no router or splitter comes before it.
   const nanoseconds = (start as Partial<ResolverNode>).Resolver?.RequestTimeout;
@@ -102,15 +102,15 @@ export const healthyIn = (rows: readonly InstanceRow[], { Subset }: ChainTarget)
     ),
   ).length;
 
-export type Client = XdsServiceClient & { Node: string };
+export type RoutedClient = XdsServiceClient & { Node: string };
 
 /** What the agents have reported, with what needs attention first. */
 export function proxiesOf({ Agents, NotAsked }: XdsServiceStatus) {
-  const rank = ({ State, Errors }: Client): number =>
+  const rank = ({ State, Errors }: RoutedClient): number =>
     State === "rejected" ? 0 : Errors.length ? 1 : State === "pending" ? 2 : 3;
-  const clients = Agents.flatMap(({ Node, Clients }) => Clients.map((client): Client => ({ ...client, Node }))).sort(
-    (a, b) => rank(a) - rank(b) || byName(a.Name, b.Name),
-  );
+  const clients = Agents.flatMap(({ Node, Clients }) =>
+    Clients.map((client): RoutedClient => ({ ...client, Node })),
+  ).sort((a, b) => rank(a) - rank(b) || byName(a.Name, b.Name));
   // Every client of a service has the same problem with its rules.
   const problems = new Map<string, XdsProblem & { names: string[] }>();
   for (const { Name, Problems } of clients)

@@ -1,5 +1,5 @@
 // Filters lists, and ranks the results of Find.
-import type { CatalogNode, Group, Instance, Meta, Status } from "../../src/causes/catalog.ts";
+import type { NodeWithInstances, CatalogGroup, InstanceOnNode, Meta, Status } from "../../src/causes/catalog.ts";
 
 interface Subject {
   readonly text: string;
@@ -36,8 +36,8 @@ function filterOf(query: string): Test {
 }
 
 /** Cached, because every keystroke tests every instance. */
-const subjects = new WeakMap<Instance, Subject>();
-function subjectOf(instance: Instance): Subject {
+const subjects = new WeakMap<InstanceOnNode, Subject>();
+function subjectOf(instance: InstanceOnNode): Subject {
   let subject = subjects.get(instance);
   if (subject === undefined) {
     const { service, id, node, address, tags, meta, status } = instance;
@@ -47,19 +47,19 @@ function subjectOf(instance: Instance): Subject {
   return subject;
 }
 
-export function instanceFilter(query: string): (instance: Instance) => boolean {
+export function instanceFilter(query: string): (instance: InstanceOnNode) => boolean {
   const test = filterOf(query);
   return (instance) => test(subjectOf(instance));
 }
 
 /** A service matches if one of its instances matches all terms. Trouble with its routes counts for each of them. */
-export function serviceFilter(query: string): (service: Group) => boolean {
+export function serviceFilter(query: string): (service: CatalogGroup) => boolean {
   const test = instanceFilter(query);
   return ({ instances, routeNote, status }) =>
     instances.some((instance) => test(instance) || (routeNote !== undefined && test({ ...instance, status })));
 }
 
-export function nodeFilter(query: string): (node: CatalogNode) => boolean {
+export function nodeFilter(query: string): (node: NodeWithInstances) => boolean {
   const test = filterOf(query);
   const needsTags = query.includes("tag:");
   return ({ name, address, status, meta, instances }) =>

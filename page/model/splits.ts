@@ -1,14 +1,14 @@
 // The weights of a service-splitter, as they are typed.
 
 /** A split of the entry. It may have more fields. */
-export interface Split {
+export interface EntrySplit {
   Weight?: number;
   Service?: string;
   ServiceSubset?: string;
 }
 
 /** "web, subset v2". A split without a service goes to the entry's own. */
-export const splitTitle = ({ Service, ServiceSubset }: Split, own: string): string =>
+export const splitTitle = ({ Service, ServiceSubset }: EntrySplit, own: string): string =>
   `${Service || own}${ServiceSubset ? `, subset ${ServiceSubset}` : ""}`;
 
 /** A percentage in hundredths, which add up exactly. NaN if the text is none. */

@@ -1,6 +1,6 @@
 // The widths of a table's columns, and the positions of its rows, in pixels.
 
-export interface Need {
+export interface WidthNeed {
   /** The width at which every cell fits on one line. */
   readonly width: number;
   /** The column has no names, so it gives way first. */
@@ -12,7 +12,7 @@ const CUT_WIDTH_MIN = 110;
 export const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 
 /** Shares the room as evenly as it can, while no column has room to spare that another one lacks. */
-export function columnWidths(needs: readonly Need[], room: number): number[] {
+export function columnWidths(needs: readonly WidthNeed[], room: number): number[] {
   const forNames = sum(needs.map(({ width, mayCut }) => (mayCut ? 0 : width)));
   const cutAt = Math.max(CUT_WIDTH_MIN, (room - forNames) / needs.filter(({ mayCut }) => mayCut).length);
   const wanted = needs.map(({ width, mayCut }) => (mayCut ? Math.min(width, cutAt) : width));

@@ -1,7 +1,7 @@
 // The last day and week of a service or an instance, and the service at an earlier moment.
 import { computed, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Instance } from "../../src/causes/catalog.ts";
+import type { InstanceOnNode } from "../../src/causes/catalog.ts";
 import type {
   Availability,
   AvailabilitySlice,
@@ -37,7 +37,7 @@ const REST_FACTOR = 30;
 const sample = computed(() => Math.floor(now.value / SAMPLE_MS));
 const FAILING_MAX = 10;
 
-type InstanceName = Pick<Instance, "node" | "id">;
+type InstanceName = Pick<InstanceOnNode, "node" | "id">;
 
 const NO_HISTORY = "This agent keeps no history of availability.";
 
@@ -59,7 +59,7 @@ export function ServiceHistory({ name }: { name: string }) {
 }
 
 /** The instances of the moment that is shown. Some may be gone by now. */
-const pastInstances = signal<readonly Instance[]>([]);
+const pastInstances = signal<readonly InstanceOnNode[]>([]);
 
 /** The strips of the instance that the filter names. They stay while it does, even at a moment without the instance. */
 export function InstanceHistory({ service }: { service: string }) {

@@ -5,12 +5,12 @@ import { agent, isObject } from "../data/agent.ts";
 import { notifyError } from "../data/notices.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
 import { journal, olderChanges } from "../data/store.ts";
-import { authorOf, type Change, type JournalRow } from "../../src/causes/changes.ts";
+import { authorOf, type ChangeLine, type ChangesRow } from "../../src/causes/changes.ts";
 import { entryText } from "../model/config.ts";
 import { type DiffLine, diffLines } from "../model/diff.ts";
 import { linesOf, minuteOf } from "../model/journal.ts";
 import { textOf } from "../model/keys.ts";
-import type { Line } from "../model/lock-bursts.ts";
+import type { ChangeListLine } from "../model/lock-bursts.ts";
 import { clockTime, count, exactTime, firstLine } from "../model/words.ts";
 import { release, useHeld } from "./held.ts";
 import { Icon } from "./marks.tsx";
@@ -31,7 +31,7 @@ const PAGE = 25;
 
 /** Changes that have been read, oldest first. */
 export interface ChangeSource {
-  readonly changes: readonly Change[];
+  readonly changes: readonly ChangeLine[];
   readonly beginsMs: number;
   /** The server has older ones. */
   readonly isCut: boolean;
@@ -40,11 +40,11 @@ export interface ChangeSource {
 }
 
 /** The datacenter's changes, or those of them that are `about` one thing. */
-export function Changes({ about }: { about?: (change: Change) => boolean }) {
+export function Changes({ about }: { about?: (change: ChangeLine) => boolean }) {
   const state = journal.value;
   const kind = about ? "" : parameter("changes");
   // The deletion of a locked key is of two kinds.
-  const isOfKind = (change: Change): boolean =>
+  const isOfKind = (change: ChangeLine): boolean =>
     kind === "" || change.kind === kind || (kind === "keys" && change.kind === "locks" && change.mark === "−");
   const changes = useMemo(() => state.history.changes.filter(about ?? isOfKind), [state, kind]);
   if (!state.isLoaded) return null;
@@ -56,7 +56,7 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
 /** With `kind`, the reader can choose another kind. */
 export function ChangeList({ of: { changes, beginsMs, isCut, readOlder }, kind }: { of: ChangeSource; kind?: string }) {
   const [most, setMost] = useState(PAGE);
-  const opened = useSignal<readonly Change[]>([]);
+  const opened = useSignal<readonly ChangeLine[]>([]);
   const newest = useMemo(() => linesOf(changes).slice(0, most), [changes, most]);
   const { rows, waiting, classOf } = useHeld(newest, ({ key }) => key);
   const showEarlier = (): void => {
@@ -118,9 +118,9 @@ const Time = ({ ms }: { ms: number }) => (
 );
 
 interface BurstProps {
-  line: Line;
+  line: ChangeListLine;
   /** One change of each open burst. So a burst stays open when it joins another, or the journal is read again. */
-  opened: Signal<readonly Change[]>;
+  opened: Signal<readonly ChangeLine[]>;
   startsMinute: boolean;
 }
 
@@ -160,7 +160,7 @@ function BurstRow({ line: { change, changes, earlier, burst }, opened, startsMin
   );
 }
 
-function BurstLines({ lines }: { lines: readonly Line[] }) {
+function BurstLines({ lines }: { lines: readonly ChangeListLine[] }) {
   const [most, setMost] = useState(PAGE);
   const { rows, waiting } = useHeld(lines, ({ key }) => key);
   return (
@@ -177,13 +177,13 @@ function BurstLines({ lines }: { lines: readonly Line[] }) {
 }
 
 /** The text of one side of a change. Null if it is binary, or the journal withholds it. */
-function contentOf({ Kind }: JournalRow, side: JournalRow["After"]): string | null {
+function contentOf({ Kind }: ChangesRow, side: ChangesRow["After"]): string | null {
   if (!side) return "";
   if (side.Withheld) return null;
   return Kind === "kv" ? textOf(side.Value ?? null) : entryText(side);
 }
 
-function diffOf({ kind, row }: Change): DiffLine[] {
+function diffOf({ kind, row }: ChangeLine): DiffLine[] {
   if ((kind !== "keys" && kind !== "config") || !row.Before) return [];
   const before = contentOf(row, row.Before);
   const after = contentOf(row, row.After);
@@ -193,7 +193,7 @@ function diffOf({ kind, row }: Change): DiffLine[] {
 }
 
 interface RowProps {
-  change: Change;
+  change: ChangeLine;
   /** The number of similar changes that are folded into this one. */
   earlier?: number;
   isFresh?: boolean;

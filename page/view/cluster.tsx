@@ -2,7 +2,7 @@
 import { agent, get, isObject } from "../data/agent.ts";
 import { useDatacenters, useHealth } from "../data/cluster.ts";
 import { datacenter, href } from "../data/place.ts";
-import { type Reading, useRead } from "../data/reads.ts";
+import { type PageReading, useRead } from "../data/reads.ts";
 import { byName, count, duration } from "../model/words.ts";
 import { Backups } from "./backups.tsx";
 import { Doctor } from "./doctor.tsx";
@@ -111,7 +111,7 @@ function Servers() {
   );
 }
 
-function Members({ members }: { members: Reading<Member[]> }) {
+function Members({ members }: { members: PageReading<Member[]> }) {
   const rows = (members.value ?? [])
     .filter(({ Name }) => !isObject(Name))
     .toSorted((a, b) => b.Status - a.Status || byName(a.Name, b.Name));

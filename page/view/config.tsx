@@ -2,7 +2,7 @@
 import { errorMeans } from "../../src/types/error-phrases.ts";
 import { agent, get } from "../data/agent.ts";
 import {
-  type ConfigEntry,
+  type ShownConfigEntry,
   lastConfigChange,
   nameOf,
   pathOf,
@@ -30,9 +30,9 @@ const KINDS = `api-gateway exported-services file-system-certificate http-route 
   jwt-provider mesh proxy-defaults service-defaults service-intentions service-resolver service-router service-splitter
   tcp-route terminating-gateway`.split(/\s+/);
 
-async function readAll(): Promise<ConfigEntry[]> {
+async function readAll(): Promise<ShownConfigEntry[]> {
   const lists = KINDS.map((kind) =>
-    get<ConfigEntry[] | null>(`config/${kind}`).catch((error) => {
+    get<ShownConfigEntry[] | null>(`config/${kind}`).catch((error) => {
       // An older Consul has fewer kinds.
       if (errorMeans(error, "kind-unknown")) return [];
       throw error;

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../data/agent.ts";
-import { Conflict } from "../data/conflict.ts";
+import { EditConflict } from "../data/conflict.ts";
 import { notifyError, progress } from "../data/notices.ts";
 
 export const dialog = signal<ComponentChildren>(null);
@@ -61,7 +61,7 @@ export function Ask({ title, text, field, children, verb, run }: Question) {
       if (dialog.value === own) closeDialog();
     } catch (failure) {
       // A confirmation is about the version that was shown, so after a conflict it could only fail again.
-      if (dialog.value === own && !isForm && failure instanceof Conflict) closeDialog();
+      if (dialog.value === own && !isForm && failure instanceof EditConflict) closeDialog();
       if (dialog.value === own) setError(messageOf(failure));
       else notifyError(failure);
     }

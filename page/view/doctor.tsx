@@ -1,5 +1,5 @@
 // The findings of `proconsul doctor`. The page runs the same code as the command.
-import { judge, type Report } from "../../src/doctor/build-report.ts";
+import { judge, type DoctorReport } from "../../src/doctor/build-report.ts";
 import { Unknown } from "../../src/doctor/facts.ts";
 import { gather, GATHER_MS } from "../../src/doctor/gather-facts.ts";
 import { LACKS_RIGHT, means } from "../../src/types/error-phrases.ts";
@@ -14,7 +14,7 @@ const RULES = `operator = "read" ${readRule("agent_prefix")} ${readRule("node_pr
 /** A Worker can neither pass nor miss these. A finding is still shown. */
 const MACHINE_CHECKS = ["ports", "disk", "heap", "open-files", "clocks", "certificates", "dns-token"];
 
-async function examine(): Promise<Report & { node?: string }> {
+async function examine(): Promise<DoctorReport & { node?: string }> {
   const facts = await gather(api, AbortSignal.timeout(GATHER_MS), messageOf);
   if (facts instanceof Unknown) throw new Error(facts.why);
   const report = judge(facts);
@@ -65,7 +65,7 @@ function Examination() {
   );
 }
 
-function Findings({ Findings: findings, Unchecked, Passed, node }: Report & { node?: string }) {
+function Findings({ Findings: findings, Unchecked, Passed, node }: DoctorReport & { node?: string }) {
   const reasons = [...new Set(Unchecked.map(({ Reason }) => Reason))];
   return (
     <>

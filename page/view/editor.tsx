@@ -13,7 +13,7 @@ import { count } from "../model/words.ts";
 import { Button, Diff } from "./parts.tsx";
 
 /** A text as it was read. Index 0 means that it does not exist. */
-export interface Version {
+export interface TextVersion {
   readonly text: string;
   readonly index: number;
   /** Its bytes are not UTF-8, so `text` is empty. */
@@ -57,7 +57,13 @@ function takeKept<V>(name: string): { base: V; draft: string } | null {
   return kept?.name === name ? kept : null;
 }
 
-export function Editor<V extends Version>({ name, current, save, more, whyGone = "Someone deleted this" }: Props<V>) {
+export function Editor<V extends TextVersion>({
+  name,
+  current,
+  save,
+  more,
+  whyGone = "Someone deleted this",
+}: Props<V>) {
   const [kept] = useState(() => takeKept<V>(name));
   const [base, setBase] = useState(kept?.base ?? current);
   const [draft, setDraft] = useState(kept?.draft ?? current.text);
@@ -224,7 +230,7 @@ function Merge({
   name: string;
   base: string;
   draft: string;
-  current: Version;
+  current: TextVersion;
   whyGone: string;
   done: (text: string) => void;
 }) {

@@ -7,15 +7,15 @@ import {
   addressOf,
   type Catalog,
   type CheckRow,
-  type Group,
-  type Instance,
+  type CatalogGroup,
+  type InstanceOnNode,
   isUrl,
   statusOfCheck,
   versionOf,
   worstCheckFirst,
   worstFirst,
 } from "../../src/causes/catalog.ts";
-import type { Change } from "../../src/causes/changes.ts";
+import type { ChangeLine } from "../../src/causes/changes.ts";
 import { instanceFilter } from "../model/search.ts";
 import { byName } from "../model/words.ts";
 import { Maintenance } from "./maintenance.tsx";
@@ -27,26 +27,26 @@ import { RemoveUrlButton } from "./url-buttons.tsx";
 const VERSIONS_MAX = 6;
 
 /** The filter that opens one instance. */
-export const queryOf = ({ node, id }: Pick<Instance, "node" | "id">): string => `node:${node} ${id}`;
+export const queryOf = ({ node, id }: Pick<InstanceOnNode, "node" | "id">): string => `node:${node} ${id}`;
 
-export const instanceHref = (instance: Instance, at?: string): string =>
+export const instanceHref = (instance: InstanceOnNode, at?: string): string =>
   href("services", instance.service, { q: queryOf(instance), ...(at && { at }) });
 
 /** The metadata, without the two entries that a URL shows already. */
-export const metaOf = ({ meta, address }: Instance): [string, string][] =>
+export const metaOf = ({ meta, address }: InstanceOnNode): [string, string][] =>
   Object.entries(meta ?? {}).filter(([key]) => !(isUrl(address) && (key === "scheme" || key === "base_path")));
 
 const LABELS = [
   {
     title: "Tags",
     class: "wide tags",
-    cell: (row: Instance) => row.tags.filter((tag) => tag !== versionOf(row)).join(" "),
+    cell: (row: InstanceOnNode) => row.tags.filter((tag) => tag !== versionOf(row)).join(" "),
   },
   { title: "Version", class: "wide version", cell: versionOf },
 ];
 
 /** A row can outlive its instance: as the last known state, or while it is held under the pointer. */
-const Actions = ({ of }: { of: Instance }) =>
+const Actions = ({ of }: { of: InstanceOnNode }) =>
   catalog.value.nodes.get(of.node.toLowerCase())?.instances.some(({ key }) => key === of.key) ? (
     <>
       <Maintenance of={of} />
@@ -55,7 +55,7 @@ const Actions = ({ of }: { of: Instance }) =>
   ) : null;
 
 /** `past` is the catalog of the moment in `?at=`. The list then has no times and no controls. */
-export function Instances({ of, onNode = false, past }: { of: Group; onNode?: boolean; past?: Catalog }) {
+export function Instances({ of, onNode = false, past }: { of: CatalogGroup; onNode?: boolean; past?: Catalog }) {
   const query = parameter("q");
   // A service's instances are sorted already.
   const sorted = useMemo(() => (onNode ? worstFirst(of.instances) : of.instances), [of]);
@@ -125,13 +125,13 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
                   ? {
                       title: "Service",
                       class: "wide",
-                      cell: ({ service }: Instance) => (
+                      cell: ({ service }: InstanceOnNode) => (
                         <a class="dim" href={href("services", service)}>
                           {service}
                         </a>
                       ),
                     }
-                  : { title: "Node", class: "wide", cell: ({ node }: Instance) => <NodeLink name={node} /> },
+                  : { title: "Node", class: "wide", cell: ({ node }: InstanceOnNode) => <NodeLink name={node} /> },
               ]),
           { title: "Address", cell: ({ address }) => <Copy text={address} /> },
           ...labels,
@@ -141,7 +141,7 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
                 {
                   title: "Actions",
                   class: `${hasUrls ? "two" : "m"} end wide controls`,
-                  cell: (row: Instance) => <Actions of={row} />,
+                  cell: (row: InstanceOnNode) => <Actions of={row} />,
                 },
               ]),
         ]}
@@ -151,7 +151,7 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
   );
 }
 
-function Departed({ change: { row, title, node, atMs } }: { change: Change }) {
+function Departed({ change: { row, title, node, atMs } }: { change: ChangeLine }) {
   const { Address, Port, Tags } = row.Before ?? {};
   const URL = addressOf(row.Before ?? {});
   const where = isUrl(URL) ? { URL } : { Address, Port };
@@ -168,7 +168,7 @@ function Departed({ change: { row, title, node, atMs } }: { change: Change }) {
   );
 }
 
-function InstanceDetail({ instance, past }: { instance: Instance | undefined; past?: Catalog }) {
+function InstanceDetail({ instance, past }: { instance: InstanceOnNode | undefined; past?: Catalog }) {
   if (instance === undefined) return null;
   const ofNode = (past ?? catalog.value).nodes.get(instance.node.toLowerCase())?.checks ?? [];
   return (

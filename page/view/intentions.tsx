@@ -19,7 +19,7 @@ import { canWrite, may } from "../data/rights.ts";
 import { services } from "../data/store.ts";
 import {
   ANY,
-  type Connection,
+  type ServiceConnection,
   connectionOf,
   connectionsOf,
   isOwn,
@@ -27,7 +27,7 @@ import {
   overriddenBy,
   pairText,
   permissionText,
-  type Rule,
+  type IntentionRule,
 } from "../model/intentions.ts";
 import { textFilter } from "../model/search.ts";
 import { count, someOf } from "../model/words.ts";
@@ -56,7 +56,7 @@ export function ServiceIntentions({ name }: { name: string }) {
   const reading = useRead(name, () => read().catch(unlessOff), lastConfigChange(), REFRESH_MS);
   const isPrimary = useIsPrimary();
   const { value } = reading;
-  const side = (title: string, rules: Rule[], fixed: "source" | "destination") => {
+  const side = (title: string, rules: IntentionRule[], fixed: "source" | "destination") => {
     const all = connectionsOf(rules, name, fixed);
     const others = all.slice(0, -1);
     return (
@@ -98,7 +98,7 @@ export function ServiceIntentions({ name }: { name: string }) {
 /** The view of all intentions. */
 export function Intentions() {
   const read = async () => {
-    const rules = (await get<Rule[] | null>("connect/intentions")) ?? [];
+    const rules = (await get<IntentionRule[] | null>("connect/intentions")) ?? [];
     return { rules, allows: await readDefault(await readMatches("destination", ANY).catch(() => rules), ANY) };
   };
   const reading = useRead("intentions", () => read().catch(unlessOff), lastConfigChange(), REFRESH_MS);
@@ -161,7 +161,11 @@ const ServiceLink = ({ name, peer }: { name: string; peer?: string }) =>
   );
 
 /** Asks first if a new intention for "any other service" would also change some of the `others`. */
-function change(connection: Connection, action: "allow" | "deny", others: readonly Connection[]): unknown {
+function change(
+  connection: ServiceConnection,
+  action: "allow" | "deny",
+  others: readonly ServiceConnection[],
+): unknown {
   const run = () => setIntention(connection, action, true);
   const names = overriddenBy(connection, action, others).map(({ source }) => source);
   if (names.length === 0) return run();
@@ -174,7 +178,7 @@ function change(connection: Connection, action: "allow" | "deny", others: readon
   });
 }
 
-async function remove(connection: Connection): Promise<void> {
+async function remove(connection: ServiceConnection): Promise<void> {
   const entry = await readIntentionsEntry(connection.destination);
   const losses = [
     connection.rule?.Permissions && `its ${count(connection.rule.Permissions.length, "HTTP permission")}`,
@@ -192,14 +196,14 @@ async function remove(connection: Connection): Promise<void> {
 }
 
 interface RowProps {
-  of: Connection;
+  of: ServiceConnection;
   /** The end that is the open service, and need not be named. */
   fixed?: "source" | "destination";
   /** The default policy, if it is known. */
   allows: boolean | undefined;
   isPrimary: boolean | undefined;
   /** The named connections of the same list, including those that it has no room for. */
-  others?: readonly Connection[];
+  others?: readonly ServiceConnection[];
 }
 
 function Row({ of, fixed, allows, isPrimary, others = [] }: RowProps) {

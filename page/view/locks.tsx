@@ -3,12 +3,12 @@ import { useMemo } from "preact/hooks";
 import { agent, isObject, onNode, put } from "../data/agent.ts";
 import { readEntry } from "../data/keys.ts";
 import { useFeed } from "../data/live.ts";
-import { type Lock, useLocks, useTimesLeft } from "../data/locks.ts";
+import { type ListedLock, useLocks, useTimesLeft } from "../data/locks.ts";
 import { notify } from "../data/notices.ts";
 import { go, href, parameter } from "../data/place.ts";
 import { useCalm, useRead } from "../data/reads.ts";
 import { canWrite, may } from "../data/rights.ts";
-import { lastChangeMs, type Session, sessionFeed } from "../data/store.ts";
+import { lastChangeMs, type SignIn, sessionFeed } from "../data/store.ts";
 import { holderText, isFolder, type KeyEntry } from "../model/keys.ts";
 import { textFilter } from "../model/search.ts";
 import { byName, count, countdown, ttlText } from "../model/words.ts";
@@ -21,7 +21,7 @@ import { Table } from "./table.tsx";
 type TimesLeft = ReadonlyMap<string, number> | undefined;
 
 /** The columns for a session's TTL and, where the agent knows it, its expiry. */
-function timeColumns<T>(sessionOf: (row: T) => Session | undefined, left: TimesLeft, expiryClass = "") {
+function timeColumns<T>(sessionOf: (row: T) => SignIn | undefined, left: TimesLeft, expiryClass = "") {
   const ttl = (row: T) => sessionOf(row) && ttlText(sessionOf(row)!.TTL);
   const expiry = (row: T) => {
     const ms = left?.get(sessionOf(row)?.ID ?? "");
@@ -33,7 +33,7 @@ function timeColumns<T>(sessionOf: (row: T) => Session | undefined, left: TimesL
   ];
 }
 
-function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session: Session; locks?: number }) {
+function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session: SignIn; locks?: number }) {
   const end = (): void =>
     ask({
       title: `End session ${Name || ID}${onNode(Node)}`,
@@ -48,7 +48,7 @@ function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session:
   ) : null;
 }
 
-export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: TimesLeft }) => (
+export const Sessions = ({ rows, left }: { rows: readonly SignIn[]; left?: TimesLeft }) => (
   <Table
     label="Sessions"
     rows={rows}
@@ -58,8 +58,8 @@ export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: Time
       { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
       ...(rows.every(({ Node }) => isObject(Node))
         ? []
-        : [{ title: "Node", cell: ({ Node }: Session) => <NodeLink name={Node} /> }]),
-      ...timeColumns((session: Session) => session, left),
+        : [{ title: "Node", cell: ({ Node }: SignIn) => <NodeLink name={Node} /> }]),
+      ...timeColumns((session: SignIn) => session, left),
       { title: "Actions", class: "m brief end controls", cell: (session) => <EndSession session={session} /> },
     ]}
   />
@@ -88,7 +88,7 @@ export function Holder({ id, entry }: { id: string; entry?: KeyEntry }) {
 }
 
 /** The list of locks has no values, so each row on the screen reads its own. */
-function ReadHolder({ of: { Key, Session } }: { of: Lock }) {
+function ReadHolder({ of: { Key, Session } }: { of: ListedLock }) {
   const version = `${Session} ${useCalm(lastChangeMs("kv", Key))}`;
   return <Holder id={Session!} entry={useRead(Key, () => readEntry(Key), version, 60_000).value} />;
 }
@@ -104,10 +104,10 @@ export function Locks({ name: folder }: { name: string }) {
         .sort((a, b) => byName(a.Key, b.Key)),
     [entries],
   );
-  const holderOf = (lock: Lock): Session | undefined => sessions.rows.get(lock.Session!);
+  const holderOf = (lock: ListedLock): SignIn | undefined => sessions.rows.get(lock.Session!);
   const holders = new Set(locks.map(holderOf));
   const matches = textFilter(parameter("q"));
-  const describe = (session?: Session): string => (session ? `${session.Name} ${session.Node} ${session.ID}` : "");
+  const describe = (session?: SignIn): string => (session ? `${session.Name} ${session.Node} ${session.ID}` : "");
   const rows = locks.filter((lock) => matches(`${lock.Key} ${describe(holderOf(lock))}`));
   const others = [...sessions.rows.values()].filter((session) => !holders.has(session) && matches(describe(session)));
   const choose = (): void =>

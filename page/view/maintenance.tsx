@@ -5,18 +5,19 @@ import { datacenter } from "../data/place.ts";
 import { canWrite } from "../data/rights.ts";
 import { token } from "../data/settings.ts";
 import { catalog } from "../data/store.ts";
-import { type CatalogNode, type Instance, statusOfCheck } from "../../src/causes/catalog.ts";
+import { type NodeWithInstances, type InstanceOnNode, statusOfCheck } from "../../src/causes/catalog.ts";
 import { URL_NODE } from "../../src/types/url-node.ts";
 import { shellWord } from "../model/words.ts";
 import { ask, closeDialog, dialog, Dialog } from "./dialog.tsx";
 import { Button, Copy } from "./parts.tsx";
 
-export function Maintenance({ of }: { of: Instance | CatalogNode }) {
+export function Maintenance({ of }: { of: InstanceOnNode | NodeWithInstances }) {
   const instance = "id" in of ? of : null;
   const [name, node] = "id" in of ? [of.id, of.node] : [of.name, of.name];
   const current = of.checks.find((check) => statusOfCheck(check) === "maintenance");
   const isUrl = instance !== null && node === URL_NODE;
-  // Only a live agent can do it, or the servers for their URLs. External nodes have none, and no agent owns the service "consul".
+  // Only a live agent can do it, or the servers for their URLs. External nodes have none, and no agent owns the service
+  // "consul".
   const hasAgent =
     isObject(node) ||
     (isUrl && datacenter.value === agent.value?.Datacenter) ||

@@ -1,5 +1,5 @@
 // Status icons and the marks for instances. Each status differs in shape and name, not only in colour.
-import { type Counts, type Group, type Status, STATUSES } from "../../src/causes/catalog.ts";
+import { type Counts, type CatalogGroup, type Status, STATUSES } from "../../src/causes/catalog.ts";
 import { count } from "../model/words.ts";
 
 const ICONS = {
@@ -26,7 +26,7 @@ const MARKS_MAX = 64;
 const WIDTH = 192;
 
 /** One mark for each instance, or a bar in proportion if there are many. */
-export function Marks({ of: { counts, instances } }: { of: Group }) {
+export function Marks({ of: { counts, instances } }: { of: CatalogGroup }) {
   const total = instances.length;
   const step = total * 5 <= WIDTH ? 5 : 3;
   let x = 0;
@@ -56,7 +56,7 @@ export function Marks({ of: { counts, instances } }: { of: Group }) {
   );
 }
 
-export const Passing = ({ of: { counts, instances, status } }: { of: Group }) =>
+export const Passing = ({ of: { counts, instances, status } }: { of: CatalogGroup }) =>
   counts.passing === instances.length ? (
     <span class="dim">
       {counts.passing} of {instances.length}

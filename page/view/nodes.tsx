@@ -6,7 +6,7 @@ import { copy, notify } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
 import { canWrite } from "../data/rights.ts";
 import { catalog, nodes, problems, sessionFeed } from "../data/store.ts";
-import type { CatalogNode } from "../../src/causes/catalog.ts";
+import type { NodeWithInstances } from "../../src/causes/catalog.ts";
 import { isSecret } from "../../src/util/secrets.ts";
 import { nodeFilter } from "../model/search.ts";
 import { count } from "../model/words.ts";
@@ -87,7 +87,7 @@ export function Nodes() {
   );
 }
 
-const metaOf = ({ name, meta }: CatalogNode): [string, string][] =>
+const metaOf = ({ name, meta }: NodeWithInstances): [string, string][] =>
   Object.entries(meta ?? {}).filter(([key, value]) => value !== "" && !(isObject(name) && key.startsWith("consul-")));
 
 export function NodeView({ name }: { name: string }) {
@@ -168,7 +168,7 @@ export function NodeView({ name }: { name: string }) {
   );
 }
 
-function askToRemove({ name, instances, checks }: CatalogNode, sessions: number): void {
+function askToRemove({ name, instances, checks }: NodeWithInstances, sessions: number): void {
   ask({
     title: `Remove ${name} and its ${count(instances.length, "instance")}`,
     text: `${sessions > 0 ? `This also ends ${count(sessions, "session")}. ` : ""}You cannot undo this. If the node's agent comes back, it registers again.`,

@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { agent } from "../data/agent.ts";
 import { href } from "../data/place.ts";
-import { type Reading, useRead } from "../data/reads.ts";
+import { type PageReading, useRead } from "../data/reads.ts";
 import { Icon } from "./marks.tsx";
 import { Age, Bar, Button, Copy, Head } from "./parts.tsx";
 
@@ -35,7 +35,7 @@ export function useReport<T>(
   read: () => Promise<T>,
   everyMs: number,
   isAlwaysOffered = false,
-): Reading<T> & { refresh: ComponentChildren } {
+): PageReading<T> & { refresh: ComponentChildren } {
   const [round, setRound] = useState(0);
   const reading = useRead(name, async () => ({ value: await read(), atMs: Date.now(), round }), round, everyMs);
   const last = reading.value;

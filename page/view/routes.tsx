@@ -9,7 +9,7 @@ import { may } from "../data/rights.ts";
 import { useChain, useHealth, useStatus } from "../data/routes.ts";
 import { token } from "../data/settings.ts";
 import { catalog, hasMachines, lastChangeMs } from "../data/store.ts";
-import { type Client, proxiesOf, routesOf } from "../model/routes.ts";
+import { type RoutedClient, proxiesOf, routesOf } from "../model/routes.ts";
 import { count, numbers, someOf } from "../model/words.ts";
 import { HeldList } from "./held-list.tsx";
 import { Icon } from "./marks.tsx";
@@ -234,7 +234,7 @@ const STATES = {
   rejected: ["critical", "Rejected"],
 } as const;
 
-function Proxy({ of, isCurrent }: { of: Client; isCurrent: boolean }) {
+function Proxy({ of, isCurrent }: { of: RoutedClient; isCurrent: boolean }) {
   const [status, verb] = STATES[of.State];
   return (
     <>

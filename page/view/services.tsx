@@ -9,7 +9,7 @@ import { datacenter, href, parameter } from "../data/place.ts";
 import { may } from "../data/rights.ts";
 import { catalog, hasMachines, journal, lastChangeMs, problems, services } from "../data/store.ts";
 import { dashboardUrl } from "../model/address.ts";
-import { entry, type Group, isUrl, tagsOf } from "../../src/causes/catalog.ts";
+import { entry, type CatalogGroup, isUrl, tagsOf } from "../../src/causes/catalog.ts";
 import { mentions } from "../../src/causes/changes.ts";
 import { hasNoOwnService, remarkOn } from "../../src/causes/overview.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
@@ -64,13 +64,13 @@ export const Services = () => (
 );
 
 /** Cached by service, which stays the same object until one of its nodes changes. */
-const remarks = new WeakMap<Group, string>();
-function remarkCell(service: Group): string {
+const remarks = new WeakMap<CatalogGroup, string>();
+function remarkCell(service: CatalogGroup): string {
   if (!remarks.has(service)) remarks.set(service, remarkOn(service, "\u2002"));
   return remarks.get(service)!;
 }
 
-const addressCell = ({ instances }: Group) =>
+const addressCell = ({ instances }: CatalogGroup) =>
   instances.length === 1 ? (
     <Copy text={instances[0]!.address} />
   ) : (
@@ -244,7 +244,7 @@ export function Unknown({ view, name }: { view: "services" | "nodes"; name: stri
   );
 }
 
-function ServiceFacts({ service }: { service: Group }) {
+function ServiceFacts({ service }: { service: CatalogGroup }) {
   const { name, instances } = service;
   const meta = new Map<string, Set<string>>();
   for (const instance of instances)

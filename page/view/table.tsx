@@ -3,7 +3,7 @@ import { computed } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { hasJournal, lastChangeMs } from "../data/store.ts";
-import type { Instance } from "../../src/causes/catalog.ts";
+import type { InstanceOnNode } from "../../src/causes/catalog.ts";
 import { RowHeights } from "../model/table-layout.ts";
 import { count } from "../model/words.ts";
 import { fitColumns } from "./fit-columns.ts";
@@ -13,7 +13,10 @@ import { Age, Empty } from "./parts.tsx";
 
 interface Column<T> {
   readonly title: string;
-  /** CSS classes: a fixed width (`xs`, `s`, `m`, `l`), `end` to align right, `wide` to hide on a phone, `cut` not to wrap. */
+  /**
+   * CSS classes: a fixed width (`xs`, `s`, `m`, `l`), `end` to align right, `wide` to hide on a phone, `cut` not to
+   * wrap.
+   */
   readonly class?: string;
   cell(row: T): ComponentChildren;
 }
@@ -24,7 +27,7 @@ interface Props<T> {
   keyOf: (row: T) => string;
   columns: readonly Column<T>[];
   /** Adds a column of times from the journal, if there is one. `kind` and the row's key say what to look up. */
-  age?: { title: string; kind: string; instancesOf?(row: T): readonly Instance[] };
+  age?: { title: string; kind: string; instancesOf?(row: T): readonly InstanceOnNode[] };
   empty?: ComponentChildren;
   /** The cells depend on nothing but their row, so an unchanged row is not drawn again. */
   isPure?: boolean;
@@ -204,7 +207,7 @@ function LastChange({
 }: {
   kind: string;
   name: string;
-  instances?: readonly Instance[];
+  instances?: readonly InstanceOnNode[];
   after: string;
 }) {
   const latest = useMemo(() => {

@@ -1,5 +1,5 @@
 // The buttons that add and remove a URL. Their forms are fetched on demand.
-import { type Instance, isUrl } from "../../src/causes/catalog.ts";
+import { type InstanceOnNode, isUrl } from "../../src/causes/catalog.ts";
 import { agent } from "../data/agent.ts";
 import { datacenter } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
@@ -18,7 +18,7 @@ export function AddUrlButton({ service }: { service?: string }) {
   ) : null;
 }
 
-export const RemoveUrlButton = ({ of }: { of: Instance }) =>
+export const RemoveUrlButton = ({ of }: { of: InstanceOnNode }) =>
   isUrl(of.address) && canWrite("service", of.service) ? (
     <Button run={() => showOnDemand(() => import("./urls.tsx").then(({ RemoveUrl }) => <RemoveUrl of={of} />))}>
       Remove…

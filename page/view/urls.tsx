@@ -1,7 +1,7 @@
 // Adds and removes the instances that are URLs, and helps with the first service.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { addressOf, type Instance, type ServiceRow } from "../../src/causes/catalog.ts";
+import { addressOf, type InstanceOnNode, type ServiceRow } from "../../src/causes/catalog.ts";
 import { registerUrl, type SendUrl } from "../../src/client/discovery/url-service.ts";
 import { agent, apiAddress, get, isObject, put } from "../data/agent.ts";
 import { useDatacenters } from "../data/cluster.ts";
@@ -30,7 +30,8 @@ async function add(name: string, url: string, checkPath: string): Promise<void> 
   const others = [...listed.map(({ Service }) => Service), ...Object.values(local)];
   const taken = new Set(others.map(({ ID }) => ID.toLowerCase()));
   let id = "";
-  // The default ID is the same for /a/b and /a-b, and the catalog ignores its case. A registration would replace the other.
+  // The default ID is the same for /a/b and /a-b, and the catalog ignores its case. A registration would replace the
+  // other.
   const registerService: SendUrl = async (service) => {
     const isSame = (other: ServiceRow | null): boolean =>
       other?.Service === name && addressOf(other) === addressOf(service);
@@ -79,7 +80,7 @@ export function AddUrl({ service = "" }: { service?: string }) {
 }
 
 /** The catalog only copies what an agent holds, so an instance with an agent must be removed there. */
-export function RemoveUrl({ of: { id, node, service, address } }: { of: Instance }) {
+export function RemoveUrl({ of: { id, node, service, address } }: { of: InstanceOnNode }) {
   type Check = { Node: string; ServiceID: string; Type?: string };
   const { Node: known, Datacenter, isConsul } = agent.value!;
   const read = useRead(service, async () => ({

@@ -1,14 +1,14 @@
 // Edits a service-splitter by its weights.
 import { useState } from "preact/hooks";
-import { type ConfigEntry, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
-import { Conflict } from "../data/conflict.ts";
+import { type ShownConfigEntry, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
+import { EditConflict } from "../data/conflict.ts";
 import { canWrite } from "../data/rights.ts";
 import { entryText } from "../model/config.ts";
-import { type Split, splitTitle, weightsFault, withWeight } from "../model/splits.ts";
+import { type EntrySplit, splitTitle, weightsFault, withWeight } from "../model/splits.ts";
 import { Ask, dialog } from "./dialog.tsx";
 import { Button } from "./parts.tsx";
 
-type Splitter = ConfigEntry & { Name: string; Splits: Split[] };
+type Splitter = ShownConfigEntry & { Name: string; Splits: EntrySplit[] };
 
 async function readSplitter(service: string): Promise<Splitter> {
   const entry = await readEntry<Splitter>(`service-splitter/${service}`);
@@ -41,11 +41,11 @@ function Weights({ first }: { first: Splitter }) {
     try {
       await saveEntry(`service-splitter/${of.Name}`, entryText({ ...of, Splits }), base);
     } catch (error) {
-      if (!(error instanceof Conflict)) throw error;
+      if (!(error instanceof EditConflict)) throw error;
       const current = await readSplitter(of.Name);
       setOf(current);
       setWeights(weightsOf(current));
-      throw new Conflict(`${error.message} You now see the current weights. Edit them, and save again.`, {
+      throw new EditConflict(`${error.message} You now see the current weights. Edit them, and save again.`, {
         cause: error,
       });
     }

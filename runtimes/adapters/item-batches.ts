@@ -10,14 +10,14 @@ const OPERATIONS_MAX = 128;
 const BATCH_BYTES_MAX = 256 * 1024;
 
 /** A key to write. */
-export interface Write {
+export interface ItemWrite {
   key: string;
   value: Uint8Array;
   ttlMs?: number;
 }
 
 /** Writes in order. @throws ClientError, after which only some keys may be written */
-export async function writeMany(client: Client, writes: readonly Write[]): Promise<void> {
+export async function writeMany(client: Client, writes: readonly ItemWrite[]): Promise<void> {
   for (const batch of batchesOf(writes)) {
     if (batch.length > 1 && (await tryTransaction(client, batch))) continue;
     // Single writes pass a proxy that blocks transactions, and otherwise give the usual errors.
@@ -26,8 +26,8 @@ export async function writeMany(client: Client, writes: readonly Write[]): Promi
   }
 }
 
-function batchesOf(writes: readonly Write[]): Write[][] {
-  const batches: Write[][] = [];
+function batchesOf(writes: readonly ItemWrite[]): ItemWrite[][] {
+  const batches: ItemWrite[][] = [];
   let bytes = Infinity;
   for (const write of writes) {
     const size = write.key.length + write.value.length;
@@ -42,7 +42,7 @@ function batchesOf(writes: readonly Write[]): Write[][] {
 }
 
 /** Returns false if it was refused, and so has written nothing. */
-async function tryTransaction(client: Client, batch: readonly Write[]): Promise<boolean> {
+async function tryTransaction(client: Client, batch: readonly ItemWrite[]): Promise<boolean> {
   const operations = batch.map(({ key: Key, value: Value, ttlMs }): TxnOperation => ({
     KV: ttlMs === undefined ? { Verb: "set", Key, Value } : { Verb: "set-expiring", Key, Value, TTL: ttlText(ttlMs) },
   }));

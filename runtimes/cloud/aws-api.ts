@@ -4,14 +4,14 @@ import { createHash } from "node:crypto";
 import { awsEndpoint, isTrue } from "./aws-endpoints.ts";
 import { type CloudHost, fail, readRequired } from "./cloud-host.ts";
 import { fetchText, hasStatus } from "./requests.ts";
-import { signedHeaders, type SigningKeys } from "./signature-v4.ts";
+import { signedHeaders, type SigningCredentials } from "./signature-v4.ts";
 
 /** One service in one region. */
 export interface AwsService {
   readonly service: string;
   readonly region: string;
   /** Null for an anonymous request. */
-  readonly keys: SigningKeys | null;
+  readonly keys: SigningCredentials | null;
   readonly endpoint?: string | undefined;
 }
 

@@ -4,11 +4,11 @@ import { callAws, instanceMetadata } from "./aws-api.ts";
 import { profileName, type Profiles, readProfiles } from "./aws-profiles.ts";
 import { type CloudHost, fail, parseJson, readRequired } from "./cloud-host.ts";
 import { encodeFields, fetchText, FORM } from "./requests.ts";
-import type { SigningKeys } from "./signature-v4.ts";
+import type { SigningCredentials } from "./signature-v4.ts";
 import { parseXml, textAt } from "./xml.ts";
 import { isOnWindows, systemShell } from "../../src/util/system-shell.ts";
 
-interface Credentials extends SigningKeys {
+interface Credentials extends SigningCredentials {
   readonly expiresAtMs?: number;
 }
 
@@ -23,7 +23,7 @@ const CONTAINER_HOST = /^(?:localhost|127(?:\.\d+){3}|\[::1\]|169\.254\.170\.23?
  * Returns a function that gives current credentials. It caches them, and renews them before they expire.
  * @param region where roles are assumed
  */
-export function awsCredentials(host: CloudHost, region: string): () => Promise<SigningKeys> {
+export function awsCredentials(host: CloudHost, region: string): () => Promise<SigningCredentials> {
   let held: Credentials | undefined;
   let renewAtMs = 0;
   let pending: Promise<Credentials> | undefined;
@@ -153,7 +153,7 @@ async function fromInstance(host: CloudHost): Promise<Credentials> {
 async function assumeRole(
   host: CloudHost,
   region: string,
-  keys: SigningKeys | null,
+  keys: SigningCredentials | null,
   fields: Record<string, string | undefined>,
 ): Promise<Credentials> {
   const Action = keys === null ? "AssumeRoleWithWebIdentity" : "AssumeRole";

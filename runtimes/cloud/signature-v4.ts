@@ -5,7 +5,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 
 /** The credentials to sign with. */
-export interface SigningKeys {
+export interface SigningCredentials {
   accessKeyId: string;
   secretAccessKey: string;
   /** Required for temporary credentials. */
@@ -36,7 +36,7 @@ export function escapePath(key: string): string {
 }
 
 /** Returns the headers that authenticate a request. */
-export function signedHeaders(keys: SigningKeys, request: UnsignedRequest): Record<string, string> {
+export function signedHeaders(keys: SigningCredentials, request: UnsignedRequest): Record<string, string> {
   const { method, url, bodyHash, region, atMs, service = "s3", headers = {} } = request;
   const time = new Date(atMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
   const signed: [string, string][] = [

@@ -1,7 +1,7 @@
 // DNS over HTTPS: the wire format (RFC 8484) by GET and POST, and the JSON format of public resolvers.
 // https://developers.cloudflare.com/1.1.1.1/encryption/dns-over-https/make-api-requests/dns-json/
 import { formatAddress } from "../../src/dns/ip-addresses.ts";
-import { decodeMessage, encodeMessage, type Message } from "../../src/dns/message.ts";
+import { decodeMessage, encodeMessage, type DnsMessage } from "../../src/dns/message.ts";
 import { isWireName, withoutFinalDot } from "../../src/dns/name.ts";
 import { type ResourceRecord, TYPE } from "../../src/dns/record-types.ts";
 import { question } from "../../src/dns/recursor.ts";
@@ -85,14 +85,14 @@ function typeOf(written: string): number | null {
 }
 
 /** How long an answer may be cached: its shortest TTL (RFC 8484 §5.1), or its SOA's if it is empty (RFC 2308). */
-function freshSeconds({ answers, authorities }: Message): number {
+function freshSeconds({ answers, authorities }: DnsMessage): number {
   const ttls = answers.flatMap((record) => (record.type === "OPT" ? [] : [record.ttl]));
   if (ttls.length > 0) return Math.min(...ttls);
   const soa = authorities.find((record) => record.type === "SOA");
   return soa?.type === "SOA" ? Math.min(soa.ttl, soa.minimum) : 0;
 }
 
-function shown(message: Message): unknown {
+function shown(message: DnsMessage): unknown {
   const records = (section: readonly ResourceRecord[]): unknown[] =>
     section.flatMap((record) => (record.type === "OPT" ? [] : [shownRecord(record)]));
   const { answers, authorities, additionals } = message;

@@ -20,7 +20,7 @@ export interface SqlStorage {
 }
 
 /** The object's storage. Writes with no `await` between them are atomic, and output waits until they are durable. */
-export interface ObjectStorage {
+export interface DurableStorage {
   readonly sql: SqlStorage;
   /** Runs a transaction, and rolls it back if `run` throws. */
   transactionSync<T>(run: () => T): T;
@@ -50,7 +50,7 @@ export interface ObjectSocket {
 
 /** An object's own state. */
 export interface ObjectState {
-  readonly storage: ObjectStorage;
+  readonly storage: DurableStorage;
   readonly id: { readonly name?: string; readonly jurisdiction?: string | undefined };
   /** Accepts a socket in a way that lets the object sleep while it is open. */
   acceptWebSocket(socket: ObjectSocket, tags?: string[]): void;

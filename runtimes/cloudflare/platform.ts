@@ -9,7 +9,7 @@ import { SqlBlobs } from "./storage/blobs.ts";
 import { checkRefusal } from "./datacenter/check-refusal.ts";
 import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checker-protocol.ts";
 import { SqlLogStore } from "./storage/log-store.ts";
-import type { AlarmInfo, ObjectNamespace, ObjectStorage } from "./object-state.ts";
+import type { AlarmInfo, ObjectNamespace, DurableStorage } from "./object-state.ts";
 import { noPeers, toObject } from "./datacenter/datacenter-calls.ts";
 import { OutgoingCalls } from "./outgoing-calls.ts";
 import { unlessOverQuota } from "./quota/quota-error.ts";
@@ -23,7 +23,7 @@ const ROUNDING_MS = 2;
 
 /** Options for `ObjectPlatform`. */
 export interface ObjectPlatformOptions {
-  storage: ObjectStorage;
+  storage: DurableStorage;
   /** The Worker's objects, by datacenter name. */
   objects: ObjectNamespace;
   /** The sockets of spokes. */

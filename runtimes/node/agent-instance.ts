@@ -83,7 +83,7 @@ const reachable = (address: string, { advertiseAddress, advertiseAddressWan }: A
   address === "0.0.0.0" && `${advertiseAddress}${advertiseAddressWan}`.includes(":") ? "::" : address;
 
 /** The options of an `AgentInstance`. */
-export interface InstanceOptions {
+export interface AgentInstanceOptions {
   runtime: Runtime;
   /** The result of `readConfig(flags, sources)`. */
   config: AgentConfig;
@@ -109,7 +109,7 @@ export class AgentInstance {
   readonly sink: LogSink;
   /** Set it to stop without waiting for requests. */
   isHurried = false;
-  readonly #options: InstanceOptions;
+  readonly #options: AgentInstanceOptions;
   #config: AgentConfig;
   /** The settings from auto_config, or the secret ones of `init`. */
   #fromServers: ConfigSource[] = [];
@@ -140,7 +140,7 @@ export class AgentInstance {
   #warnings: readonly string[] = [];
 
   /** @throws OperationalError if the log file cannot be opened */
-  constructor(options: InstanceOptions) {
+  constructor(options: AgentInstanceOptions) {
     const { config, flags, runtime } = options;
     this.#options = options;
     this.#config = config;

@@ -4,8 +4,8 @@ import { md5 } from "@noble/hashes/legacy.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { encodeBase64 } from "../../src/util/base64.ts";
 import { awsEndpoint } from "../cloud/aws-endpoints.ts";
-import { escapePath, signedHeaders, type SigningKeys } from "../cloud/signature-v4.ts";
-import { send, type Sender, type StoreReply, type StoreRequest } from "./request-retries.ts";
+import { escapePath, signedHeaders, type SigningCredentials } from "../cloud/signature-v4.ts";
+import { send, type StorageSender, type StoreReply, type StoreRequest } from "./request-retries.ts";
 
 type Env = Readonly<Record<string, string | undefined>>;
 
@@ -13,7 +13,7 @@ type Env = Readonly<Record<string, string | undefined>>;
 export interface AwsAccount {
   /** "" if none is configured. */
   region(): Promise<string>;
-  keys(region: string): () => Promise<SigningKeys>;
+  keys(region: string): () => Promise<SigningCredentials>;
 }
 
 /** One bucket. */
@@ -34,7 +34,7 @@ export interface Bucket {
 export async function openBucket(
   { protocol, hostname: name, searchParams }: URL,
   env: Env,
-  sender: Sender,
+  sender: StorageSender,
   account: AwsAccount = environmentAccount(env),
 ): Promise<Bucket> {
   const given = searchParams.get("endpoint");
@@ -57,7 +57,12 @@ function baseOf(endpoint: string, bucket: string): string {
     : `${origin}/${escapePath(bucket)}`;
 }
 
-function bucketAt(base: string, region: string, keys: () => Promise<SigningKeys>, sender: Sender): Bucket {
+function bucketAt(
+  base: string,
+  region: string,
+  keys: () => Promise<SigningCredentials>,
+  sender: StorageSender,
+): Bucket {
   return {
     async send(key, request, query = {}) {
       if (key.split("/").some((part) => /^\.\.?$/.test(part)))
@@ -89,7 +94,7 @@ function environmentAccount(env: Env): AwsAccount {
   return { region: async () => env.AWS_REGION || env.AWS_DEFAULT_REGION || "", keys: () => keysIn(env, "AWS") };
 }
 
-function keysIn(env: Env, prefix: string): () => Promise<SigningKeys> {
+function keysIn(env: Env, prefix: string): () => Promise<SigningCredentials> {
   const keys = {
     accessKeyId: need(env, `${prefix}_ACCESS_KEY_ID`),
     secretAccessKey: need(env, `${prefix}_SECRET_ACCESS_KEY`),

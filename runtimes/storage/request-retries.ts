@@ -10,7 +10,7 @@ import type { StorageLink } from "./storage-link.ts";
 export type StoreFetch = (url: URL, init: RequestInit) => Promise<Response>;
 
 /** How requests reach a store. */
-export interface Sender {
+export interface StorageSender {
   readonly fetch: StoreFetch;
   /** How often a request is sent at most. */
   readonly attempts: number;
@@ -42,7 +42,7 @@ export interface StoreReply {
 }
 
 /** Where a request goes. */
-export interface Target {
+export interface StorageTarget {
   readonly url: URL;
   readonly followsRedirects: boolean;
   /** Called for each attempt, because credentials and signatures expire. A probe is a HEAD without a body. */
@@ -62,7 +62,7 @@ const PASSING_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
 const PASSING_CODES = /<Code>(?:RequestTimeout|BadDigest|IncompleteBody|ConditionalRequestConflict|OperationAborted)</;
 
 /** @throws Error with the server's message. */
-export async function send(sender: Sender, target: Target, request: StoreRequest): Promise<StoreReply> {
+export async function send(sender: StorageSender, target: StorageTarget, request: StoreRequest): Promise<StoreReply> {
   const { method, name = target.url.origin + target.url.pathname, outcomes = [] } = request;
   let untilMs = performance.now() + (method === "GET" || method === "HEAD" ? READ_RETRY_MS : WRITE_RETRY_MS);
   for (let attempt = 1; ; attempt++) {
@@ -97,8 +97,8 @@ export async function send(sender: Sender, target: Target, request: StoreRequest
 
 /** One attempt. It sets `movingMs` to the part of its time that its bytes account for, at the lowest rate. */
 async function exchange(
-  { fetch, link }: Sender,
-  target: Target,
+  { fetch, link }: StorageSender,
+  target: StorageTarget,
   { method, headers, body, signal, arriving }: StoreRequest,
   progress: { readonly startMs: number; movingMs: number },
 ): Promise<{ response: Response; bytes: Uint8Array }> {
@@ -152,7 +152,7 @@ async function exchange(
 }
 
 /** Any status shows that the storage can be reached. */
-async function probe(fetch: StoreFetch, target: Target, signal: AbortSignal): Promise<void> {
+async function probe(fetch: StoreFetch, target: StorageTarget, signal: AbortSignal): Promise<void> {
   const headers = { ...(await target.headers?.(true)) };
   await (await fetch(target.url, { method: "HEAD", headers, redirect: "manual", signal })).arrayBuffer();
 }

@@ -5,14 +5,14 @@ import { ProgressTimeout } from "../../src/rpc/link/progress-timeout.ts";
 import { foregroundClock } from "../timeout-clocks.ts";
 
 /** What a request sends. Buffers and proxies hide how much of it has arrived. */
-export interface Upload {
+export interface StorageUpload {
   readonly bytes: number;
   /** Resolves if the storage answers something small on another connection. Absent if it cannot be asked. */
   probe?(signal: AbortSignal): Promise<unknown>;
 }
 
 /** One request, from its start until `end`. */
-export interface Transfer {
+export interface StorageTransfer {
   /** Reports bytes of the reply, or 0 for its headers. */
   received(bytes: number): void;
   end(): void;
@@ -42,7 +42,7 @@ export class StorageLink {
   }
 
   /** Watches a request. `fail` is called at most once, and never after `end`. */
-  watch(fail: (error: Error) => void, upload: Upload = { bytes: 0 }): Transfer {
+  watch(fail: (error: Error) => void, upload: StorageUpload = { bytes: 0 }): StorageTransfer {
     const silenceMs = this.#silenceMs;
     const isMeasured = upload.bytes >= MEASURED_BYTES_MIN;
     const uploadMs = Math.max(silenceMs, upload.bytes / this.#uploadBytesPerMs + silenceMs / 10);
@@ -91,7 +91,7 @@ export class StorageLink {
 }
 
 /** Resets `idle` whenever the storage answers a probe, or cannot be asked. Returns a function that ends that. */
-function keepProbing(upload: Upload, periodMs: number, idle: ProgressTimeout): () => void {
+function keepProbing(upload: StorageUpload, periodMs: number, idle: ProgressTimeout): () => void {
   let probing: AbortController | undefined;
   const timer = setInterval(async () => {
     if (probing !== undefined) return;

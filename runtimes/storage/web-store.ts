@@ -3,7 +3,7 @@ import type { ClientStorage } from "../../src/client/index.ts";
 import { basicAuthorization } from "../../src/util/url-escapes.ts";
 import { type Bucket, checksumOf } from "./bucket.ts";
 import { withEscaped } from "./escaped-names.ts";
-import { send, type Sender, type StoreReply, type StoreRequest } from "./request-retries.ts";
+import { send, type StorageSender, type StoreReply, type StoreRequest } from "./request-retries.ts";
 
 function storeOf(call: (name: string, request: StoreRequest) => Promise<StoreReply>): ClientStorage {
   return {
@@ -21,7 +21,7 @@ export function loginHeaders({ username, password }: URL): Record<string, string
 }
 
 /** A store on a web server. The URL's query is added to every request, since it may be a signature. */
-export function webStore(place: string, sender: Sender): ClientStorage {
+export function webStore(place: string, sender: StorageSender): ClientStorage {
   const [, base = "", query = ""] = /^([^?]*?)\/*(\?.*)?$/s.exec(place) ?? [];
   // S3's older signatures cover the checksum, so they forbid adding one.
   const isBucket = /[?&]X-Amz-Signature=/i.test(query);

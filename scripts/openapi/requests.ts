@@ -7,7 +7,7 @@ import { proxy } from "../../src/config/definitions/proxy-definition.ts";
 import { serviceRequestFields } from "../../src/config/definitions/service-definition.ts";
 import { methodBody, ruleBody } from "../../src/features/login/routes.ts";
 import { meshSettings } from "../../src/features/mesh/actions/settings.ts";
-import type { Field } from "../../src/features/mesh/config-entry/field-types.ts";
+import type { EntryField } from "../../src/features/mesh/config-entry/field-types.ts";
 import { configEntryFields } from "../../src/features/mesh/config-entry/kind-fields.ts";
 import { overrideFields } from "../../src/features/mesh/routes/chains-and-exports.ts";
 import { policyBody, roleBody, tokenBody } from "../../src/http/routes/acl-body.ts";
@@ -176,12 +176,12 @@ export function configEntrySchema(components: Components): Schema {
   return components.add("schemas", "ConfigEntry", { oneOf: Object.values(kinds), discriminator });
 }
 
-function fieldSchema(field: Field, components: Components): Schema {
+function fieldSchema(field: EntryField, components: Components): Schema {
   const schema = fieldTypeSchema(field, components);
   return field.shown && field.zero() === null ? orNull(schema) : schema;
 }
 
-function fieldTypeSchema({ type }: Field, components: Components): Schema {
+function fieldTypeSchema({ type }: EntryField, components: Components): Schema {
   if (typeof type === "string") return type === "time.Duration" ? durationSchema(components) : GO_TYPES[type]!;
   if ("list" in type) return listOf(fieldSchema(type.list, components));
   if ("map" in type) return mapOf(fieldSchema(type.map, components));

@@ -1,7 +1,7 @@
 // The command reference, from the table that also produces `-help`.
 import { loadCommands } from "../../src/cli/command-table.ts";
 import { cliFeatures } from "../../src/features/commands.ts";
-import { type Command, program } from "../../src/cli/command.ts";
+import { type CliCommand, program } from "../../src/cli/command.ts";
 import { connectionFlags } from "../../src/cli/agent-address-and-token.ts";
 import type { FlagSpec } from "../../src/config/flag-parser.ts";
 import { code, codeList, joinAlike, page, plain, table } from "./markdown.ts";
@@ -45,7 +45,7 @@ export function commandsPage(): string {
   );
 }
 
-function section(command: Command, earlier: readonly Command[]): string[] {
+function section(command: CliCommand, earlier: readonly CliCommand[]): string[] {
   const { name, synopsis, operands = "[options]", flags = [] } = command;
   const isTopLevel = !name.includes(" ");
   if (command.run === undefined) return isTopLevel ? [`## ${name}`] : [];
@@ -63,14 +63,17 @@ function section(command: Command, earlier: readonly Command[]): string[] {
   ];
 }
 
-const linkTo = ({ name }: Command): string => `[${code(name)}](#${name.replaceAll(" ", "-")})`;
+const linkTo = ({ name }: CliCommand): string => `[${code(name)}](#${name.replaceAll(" ", "-")})`;
 
-const ownFlags = ({ flags = [] }: Command): FlagSpec[] =>
+const ownFlags = ({ flags = [] }: CliCommand): FlagSpec[] =>
   flags.filter((flag) => !OUTPUT_OPTIONS.some(({ usage }) => usage.test(flag.usage)));
 
 /** Finds the earlier command about the same thing that has most of this one's options, as `create` has for `update`. */
-function sharedFlags(command: Command, earlier: readonly Command[]): { other: Command; flags: FlagSpec[] } | undefined {
-  const parentOf = ({ name }: Command): string => name.replace(/ ?\S+$/, "");
+function sharedFlags(
+  command: CliCommand,
+  earlier: readonly CliCommand[],
+): { other: CliCommand; flags: FlagSpec[] } | undefined {
+  const parentOf = ({ name }: CliCommand): string => name.replace(/ ?\S+$/, "");
   const isSame = (a: FlagSpec, b: FlagSpec): boolean => a.name === b.name && a.type === b.type && a.usage === b.usage;
   return earlier
     .filter((other) => parentOf(other) === parentOf(command))

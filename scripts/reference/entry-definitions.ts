@@ -1,6 +1,6 @@
 // src/client/entry-definitions.ts: the types of config entries, from the field tables that decode them. The client may
 // not import those tables.
-import type { Field, Fields } from "../../src/features/mesh/config-entry/field-types.ts";
+import type { EntryField, NamedEntryFields } from "../../src/features/mesh/config-entry/field-types.ts";
 import { configEntryFields } from "../../src/features/mesh/config-entry/kind-fields.ts";
 
 /** The formatter's line width. The file is written as the formatter would leave it. */
@@ -22,10 +22,10 @@ const UNNAMED = new Set(["proxy-defaults", "mesh"]);
 const pascal = (kind: string): string => kind.replaceAll(/(?:^|-)(\w)/g, (_, letter: string) => letter.toUpperCase());
 
 /** Names the objects that occur more than once, after the field that first holds them. */
-function sharedObjects(): Map<Fields, string> {
-  const seen = new Map<Fields, string>();
-  const shared = new Map<Fields, string>();
-  const visit = ({ type }: Field, name: string): void => {
+function sharedObjects(): Map<NamedEntryFields, string> {
+  const seen = new Map<NamedEntryFields, string>();
+  const shared = new Map<NamedEntryFields, string>();
+  const visit = ({ type }: EntryField, name: string): void => {
     if (typeof type === "string" || "words" in type) return;
     if (!("fields" in type)) return visit("list" in type ? type.list : type.map, name);
     const first = seen.get(type.fields);
@@ -45,7 +45,7 @@ export function entryDefinitions(): string {
   const shared = sharedObjects();
 
   /** @param indent that of the line on which the type starts, or null to write it on one line */
-  function typeOf({ type }: Field, indent: string | null): string {
+  function typeOf({ type }: EntryField, indent: string | null): string {
     if (typeof type === "string") {
       if (!(type in SCALARS)) throw new Error(`add the type ${type} to SCALARS`);
       return SCALARS[type]!;
@@ -56,7 +56,7 @@ export function entryDefinitions(): string {
     return shared.get(type.fields) ?? objectOf(type.fields, indent);
   }
 
-  function memberOf(name: string, field: Field, indent: string): string {
+  function memberOf(name: string, field: EntryField, indent: string): string {
     const flat = `${indent}${name}?: ${typeOf(field, null)};`;
     if (flat.length <= WIDTH) return flat;
     const { type } = field;
@@ -68,7 +68,7 @@ export function entryDefinitions(): string {
     return `${indent}${name}?: ${typeOf(field, indent)};`;
   }
 
-  function objectOf(fields: Fields, indent: string | null, head: readonly string[] = []): string {
+  function objectOf(fields: NamedEntryFields, indent: string | null, head: readonly string[] = []): string {
     const all = Object.entries(fields);
     if (indent === null) return `{ ${all.map(([name, field]) => `${name}?: ${typeOf(field, null)}`).join("; ")} }`;
     return ["{", ...head, ...all.map(([name, field]) => memberOf(name, field, `${indent}  `)), `${indent}}`].join("\n");

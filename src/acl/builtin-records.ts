@@ -1,5 +1,5 @@
 // Builds the built-in policies and the anonymous token. A client agent needs only their IDs, and no hash function.
-import type { AclPolicy, AclToken } from "../types/acl.ts";
+import type { AclPolicy, StoredToken } from "../types/acl.ts";
 import type { Indexed } from "../types/records.ts";
 import { ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID, GLOBAL_MANAGEMENT_ID, GLOBAL_READ_ONLY_ID } from "./builtin.ts";
 import { policyHash, tokenHash } from "./hash.ts";
@@ -22,7 +22,7 @@ export function builtinPolicies(): Omit<AclPolicy, keyof Indexed>[] {
 }
 
 /** A new record of the anonymous token. @param createTime milliseconds since the epoch. */
-export function anonymousToken(createTime: number): Omit<AclToken, keyof Indexed> {
+export function anonymousToken(createTime: number): Omit<StoredToken, keyof Indexed> {
   const fields = {
     AccessorID: ANONYMOUS_ACCESSOR_ID,
     SecretID: ANONYMOUS_SECRET_ID,

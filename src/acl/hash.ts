@@ -1,7 +1,7 @@
 // The `Hash` that the API shows for tokens, policies and roles: BLAKE2b-256 of their editable fields. As in Consul, the
 // fields are joined without separators, so equal hashes do not prove that two records are equal.
 import { blake2b } from "@noble/hashes/blake2.js";
-import type { AclGrants, AclLink, AclPolicy, AclRole, AclToken } from "../types/acl.ts";
+import type { AclGrants, AclLink, AclPolicy, AclRole, StoredToken } from "../types/acl.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
 
@@ -16,7 +16,7 @@ export function roleHash(role: Pick<AclRole, keyof AclGrants | "Name" | "Descrip
 }
 
 /** The `Hash` of a token. The secret is not part of it. */
-export function tokenHash(token: Pick<AclToken, keyof AclGrants | "Roles" | "Description" | "Local">): string {
+export function tokenHash(token: Pick<StoredToken, keyof AclGrants | "Roles" | "Description" | "Local">): string {
   const locality = token.Local ? "local" : "global";
   return digest([token.Description, locality, ...ids(token.Policies), ...ids(token.Roles), ...identities(token)]);
 }

@@ -1,5 +1,5 @@
 // Collects the policies, identities and templated policies that apply to a token in one datacenter.
-import type { AclGrants, AclPolicy, AclRole, AclToken } from "../types/acl.ts";
+import type { AclGrants, AclPolicy, AclRole, StoredToken } from "../types/acl.ts";
 import { finish, type Work } from "../util/interruptible-work.ts";
 import { renderTemplate } from "./templates.ts";
 
@@ -8,7 +8,7 @@ import { renderTemplate } from "./templates.ts";
  * nothing links to.
  */
 export interface TokenRecords {
-  readonly token: Pick<AclToken, keyof AclGrants | "Roles">;
+  readonly token: Pick<StoredToken, keyof AclGrants | "Roles">;
   readonly roles: readonly Pick<AclRole, keyof AclGrants | "ID" | "Name">[];
   /** The policies of the token and of its roles. */
   readonly policies: readonly Pick<AclPolicy, "ID" | "Name" | "Rules" | "Datacenters">[];

@@ -33,7 +33,7 @@ import { CoordinateSync } from "./pool/coordinate-sync.ts";
 import { forceLeave, joinThrough } from "./pool/join-and-force-leave.ts";
 import { shownMember } from "./pool/member-tags.ts";
 import type { PoolConstructors } from "./pool/pool-constructors.ts";
-import { LAST_ANSWERS_MS, type Role } from "./role.ts";
+import { LAST_ANSWERS_MS, type AgentRole } from "./role.ts";
 import type { ServerRole } from "./serving/server-role.ts";
 import { agentGauges } from "./telemetry/agent-gauges.ts";
 import { agentInstruments, type AgentInstruments, reportSlowTurns, STALL_MS } from "./telemetry/agent-metrics.ts";
@@ -65,7 +65,7 @@ export class Agent implements Topology {
   readonly lan: LanPools;
   /** A server answers the LAN pool through this. When a fleet starts, every agent asks it for the whole pool. */
   readonly gossipCalls: WorkQueue;
-  readonly role: Role;
+  readonly role: AgentRole;
   readonly route: Route;
   readonly shed: ShedReport;
   readonly keyring: Keyring;
@@ -95,7 +95,7 @@ export class Agent implements Topology {
   readonly links: LinkReport;
 
   /** A part that gets `this` may use only the fields that are set above it, until the constructor has ended. */
-  constructor(options: CoreOptions, pools: PoolConstructors | null, roleOf: (agent: Agent) => Role) {
+  constructor(options: CoreOptions, pools: PoolConstructors | null, roleOf: (agent: Agent) => AgentRole) {
     const { config, platform } = options;
     const { telemetry, nodeName, timings, defaultQueryTimeMs: waitMs } = config;
     const now = (): number => platform.now();

@@ -7,7 +7,7 @@ import { ServerList } from "../rpc/server-list.ts";
 import type { Successor } from "../rpc/which-cluster.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";
 import { serverTags } from "./pool/member-tags.ts";
-import type { Role } from "./role.ts";
+import type { AgentRole } from "./role.ts";
 
 /** An older round trip is forgotten, so that a server that was only slow gets another chance. */
 const MEASURED_MS = 600_000;
@@ -18,7 +18,7 @@ export interface ClientAgent extends ClusteredAgent {
 }
 
 /** The client part of one agent. */
-export class ClientRole implements Role {
+export class ClientRole implements AgentRole {
   readonly server: null = null;
   readonly wan: null = null;
   readonly upstream: ServerList;

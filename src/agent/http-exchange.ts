@@ -17,10 +17,10 @@ const CHUNK_COST = 1024;
 const TURN_CHUNKS = 2048;
 
 /** An HTTP request without its abort signal. */
-export type Asked = Omit<HttpProbeRequest, "signal">;
+export type PlainHttpRequest = Omit<HttpProbeRequest, "signal">;
 
 /** A reply. */
-export interface Exchange {
+export interface HttpExchangeReply {
   status: number;
   reason: string;
   /** The part of the body that was kept. */
@@ -51,11 +51,11 @@ export interface ExchangeLimits {
  * @throws Error if there is no reply. The innermost cause gives the reason.
  */
 export function exchange(
-  asked: Asked,
+  asked: PlainHttpRequest,
   { timeoutMs, bodyBytesMax, keeps }: ExchangeLimits,
   { platform, timers }: ExchangeMeans,
   signal: AbortSignal,
-): Promise<Exchange> {
+): Promise<HttpExchangeReply> {
   return new Promise((resolve, reject) => {
     const drained: Promise<void> = withStallAwareTimeout(timers, timeoutMs, signal, async (inner) => {
       const reply = await send({ ...asked, signal: inner }, platform);
@@ -90,7 +90,7 @@ function send(asked: HttpProbeRequest, platform: ExchangeMeans["platform"]): Pro
 }
 
 /** Describes a request option that `fetch` would ignore or reject, for an error message. Null if there is none. */
-function beyondFetch({ url, method, headers, body, tlsSkipVerify, tlsServerName }: Asked): string | null {
+function beyondFetch({ url, method, headers, body, tlsSkipVerify, tlsServerName }: PlainHttpRequest): string | null {
   if (headers.some(([name]) => name.toLowerCase() === "host")) return "set the Host header";
   if (body !== "" && /^(get|head)$/i.test(method)) return `send a body with ${method}`;
   if (!/^https:/i.test(url)) return null;

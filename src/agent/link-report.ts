@@ -20,7 +20,7 @@ import type { AgentBasics } from "./agent-options.ts";
 import type { PeerNetwork } from "./peer-network.ts";
 import type { LanPools } from "./pool/choose-lan-pool.ts";
 import { serverTags } from "./pool/member-tags.ts";
-import type { Role } from "./role.ts";
+import type { AgentRole } from "./role.ts";
 import { type AgentInstruments, STALLS_PERIOD_MS } from "./telemetry/agent-metrics.ts";
 import type { Logger } from "./telemetry/logger.ts";
 
@@ -39,7 +39,7 @@ const ASK_MS = 10_000;
 export interface LinkedAgent extends AgentBasics {
   readonly network: Pick<PeerNetwork, "client">;
   readonly lan: LanPools;
-  readonly role: Role;
+  readonly role: AgentRole;
   readonly metrics: Meter;
   readonly instruments: Pick<AgentInstruments, "stalls">;
   readonly log: Logger;

@@ -9,7 +9,7 @@ import type { PeerNetwork } from "./peer-network.ts";
 import { LanPools, type PooledAgent } from "./pool/choose-lan-pool.ts";
 import { serverTags } from "./pool/member-tags.ts";
 import type { PoolConstructors } from "./pool/pool-constructors.ts";
-import type { Role } from "./role.ts";
+import type { AgentRole } from "./role.ts";
 import type { Logger } from "./telemetry/logger.ts";
 import type { LocalAgent } from "./local/local-agent.ts";
 
@@ -18,7 +18,7 @@ interface ListeningAgent extends PooledAgent {
   readonly resolver: TokenResolver | null;
   readonly network: PeerNetwork;
   readonly lan: LanPools;
-  readonly role: Role;
+  readonly role: AgentRole;
   readonly keyring: Keyring;
   readonly events: Events;
   readonly local: Pick<LocalAgent, "onDemand" | "load">;

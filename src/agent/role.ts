@@ -10,7 +10,7 @@ import type { Wan } from "./wan/wan.ts";
 export const LAST_ANSWERS_MS = 200;
 
 /** The server role or the client role. */
-export interface Role extends Part {
+export interface AgentRole extends Part {
   /** Both are null on a client agent. */
   readonly server: Server | null;
   readonly wan: Wan | null;

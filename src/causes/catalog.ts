@@ -38,7 +38,7 @@ export interface CheckRow {
 export type CatalogRow = NodeRow | ServiceRow | CheckRow;
 
 /** One instance, with the status that it has on its node. */
-export interface Instance {
+export interface InstanceOnNode {
   readonly key: string;
   readonly id: string;
   readonly service: string;
@@ -55,18 +55,18 @@ export interface Instance {
 }
 
 /** What a node and a service have in common. */
-export interface Group {
+export interface CatalogGroup {
   readonly name: string;
   readonly status: Status;
   /** Sorts by status, then by name. */
   readonly order: string;
-  readonly instances: readonly Instance[];
+  readonly instances: readonly InstanceOnNode[];
   readonly counts: Counts;
   /** For a service, what its routes lack: "a route leads nowhere". Its status then includes that. */
   readonly routeNote?: string;
 }
 /** A node with its own checks and its instances. */
-export interface CatalogNode extends Group {
+export interface NodeWithInstances extends CatalogGroup {
   readonly address: string;
   readonly meta: Meta;
   readonly checks: readonly CheckRow[];
@@ -75,8 +75,8 @@ export interface CatalogNode extends Group {
 export type Counts = Readonly<Record<Status, number>>;
 /** All nodes and services, by name. */
 export interface Catalog {
-  readonly nodes: ReadonlyMap<string, CatalogNode>;
-  readonly services: ReadonlyMap<string, Group>;
+  readonly nodes: ReadonlyMap<string, NodeWithInstances>;
+  readonly services: ReadonlyMap<string, CatalogGroup>;
 }
 
 /** Consul represents maintenance as a critical check with a reserved ID. */
@@ -97,13 +97,13 @@ function statusOnNode(own: Status, node: Status): Status {
 }
 
 /** The number of instances. A group may count passing ones that it does not list. */
-export const sizeOf = ({ counts }: Group): number => STATUSES.reduce((sum, status) => sum + counts[status], 0);
+export const sizeOf = ({ counts }: CatalogGroup): number => STATUSES.reduce((sum, status) => sum + counts[status], 0);
 
 /** The number of instances that get no traffic. DNS still returns those that warn. */
-export const outOf = ({ counts }: Group): number => counts.critical + counts.hit + counts.maintenance;
+export const outOf = ({ counts }: CatalogGroup): number => counts.critical + counts.hit + counts.maintenance;
 
 /** Sorts by status, then by name. */
-export const worstFirst = <T extends Group | Instance>(items: Iterable<T>): T[] =>
+export const worstFirst = <T extends CatalogGroup | InstanceOnNode>(items: Iterable<T>): T[] =>
   [...items].sort((a, b) => compare(a.order, b.order));
 /** Compares checks by status, then by ID. */
 export const worstCheckFirst = (a: CheckRow, b: CheckRow): number =>
@@ -113,19 +113,19 @@ export const orderOf = (status: Status, name: string): string =>
   sortKeyOf(`${"abcde"[STATUSES.indexOf(status)]}${name}`);
 
 /** The tags of all instances, sorted. */
-export const tagsOf = ({ instances }: Group): string[] =>
+export const tagsOf = ({ instances }: CatalogGroup): string[] =>
   [...new Set(instances.flatMap(({ tags }) => tags))].sort(byName);
 
 /** From the metadata, or else from a tag that looks like a version. */
-export const versionOf = ({ meta, tags }: Instance): string =>
+export const versionOf = ({ meta, tags }: InstanceOnNode): string =>
   meta?.version ?? tags.find((tag) => /^v?\d+\.\d/.test(tag)) ?? "";
 
 /** Collects changes of rows, and applies them on `read`. */
 export class CatalogBuilder {
   readonly #rows = new Map<string, Set<CatalogRow>>();
   readonly #changed = new Set<string>();
-  readonly #nodes = new Map<string, CatalogNode>();
-  readonly #services = new Map<string, Group>();
+  readonly #nodes = new Map<string, NodeWithInstances>();
+  readonly #services = new Map<string, CatalogGroup>();
 
   change(before: CatalogRow | undefined, after: CatalogRow | undefined): void {
     // Node names ignore case, and a check keeps the spelling that it was registered with.
@@ -140,8 +140,8 @@ export class CatalogBuilder {
 
   /** `nodes` is keyed by the name in lower case. */
   read(): Catalog {
-    const added = new Map<string, Instance[]>();
-    const removed = new Set<Instance>();
+    const added = new Map<string, InstanceOnNode[]>();
+    const removed = new Set<InstanceOnNode>();
     for (const name of this.#changed) {
       for (const instance of this.#nodes.get(name)?.instances ?? []) {
         removed.add(instance);
@@ -167,7 +167,7 @@ export class CatalogBuilder {
   }
 }
 
-function nodeOf(rows: Iterable<CatalogRow>): CatalogNode | null {
+function nodeOf(rows: Iterable<CatalogRow>): NodeWithInstances | null {
   let node: NodeRow | undefined;
   const services: ServiceRow[] = [];
   const checks = new Map<string, CheckRow[]>();
@@ -179,7 +179,7 @@ function nodeOf(rows: Iterable<CatalogRow>): CatalogNode | null {
   if (node === undefined) return null;
   const { Node: name, Address: address, Meta: meta } = node;
   const status = statusOfChecks(checks.get("") ?? []);
-  const instances = services.map(({ ID, Service, Address, Port, Tags, Meta }): Instance => {
+  const instances = services.map(({ ID, Service, Address, Port, Tags, Meta }): InstanceOnNode => {
     const own = checks.get(ID) ?? [];
     const state = statusOnNode(statusOfChecks(own), status);
     return {
@@ -220,7 +220,7 @@ export function addressOf({ Address = "", Port, Meta }: Pick<ServiceRow, "Addres
   return `${scheme}://${host}${port}${(Meta?.base_path ?? "").replace(/^(?=[^/])/, "/")}`;
 }
 
-function countsOf(instances: readonly Instance[]): Counts {
+function countsOf(instances: readonly InstanceOnNode[]): Counts {
   const counts = { critical: 0, warning: 0, maintenance: 0, hit: 0, passing: 0 };
   for (const { status } of instances) counts[status]++;
   return counts;

@@ -22,14 +22,14 @@ interface OtherFields {
 type Fields = Partial<KeyRow & CheckRow & ServiceRow & OtherFields>;
 
 /** A row of /v1/watch/changes, with the fields that the page reads. */
-export interface JournalRow extends Omit<ApiRow, "Before" | "After"> {
+export interface ChangesRow extends Omit<ApiRow, "Before" | "After"> {
   Before: Fields | null;
   After: Fields | null;
 }
 
 /** One line of the list of changes. */
-export interface Change {
-  readonly row: JournalRow;
+export interface ChangeLine {
+  readonly row: ChangesRow;
   readonly atMs: number;
   readonly kind: "health" | "catalog" | "keys" | "locks" | "config" | "access";
   readonly mark: Status | "+" | "−" | "~" | "lock";
@@ -44,7 +44,7 @@ export interface Change {
 }
 
 /** Who made a change, to follow its text: "with the token “deploy”". Empty if that is not known. */
-export function authorOf({ By }: JournalRow): string {
+export function authorOf({ By }: ChangesRow): string {
   if (By?.Name) return `with the token “${By.Name}”`;
   if (By?.Reason) return `automatically (${By.Reason})`;
   if (By?.Accessor) return `with the token ${By.Accessor.slice(0, 8)}`;
@@ -52,7 +52,7 @@ export function authorOf({ By }: JournalRow): string {
 }
 
 /** Null for rows that would only be noise, such as the passing check of a new instance. */
-export function changeOf(row: JournalRow): Change | null {
+export function changeOf(row: ChangesRow): ChangeLine | null {
   const { Kind, Key, Before, After } = row;
   const { Node: node = "", ID = "", Service = "" } = After ?? Before ?? {};
   const step = !Before ? 0 : After ? 1 : 2;
@@ -115,7 +115,7 @@ export function changeOf(row: JournalRow): Change | null {
   }
 }
 
-function healthChange(row: JournalRow): Change | null {
+function healthChange(row: ChangesRow): ChangeLine | null {
   const check = (row.After ?? row.Before) as CheckRow & Fields;
   const from = statusIn(row.Before);
   const to = statusIn(row.After);
@@ -147,7 +147,7 @@ function healthChange(row: JournalRow): Change | null {
 
 const statusIn = (check: Fields | null | undefined): Status => (check ? statusOfCheck(check as CheckRow) : "passing");
 /** When a row was written, in milliseconds. */
-export const timeOf = ({ Time }: JournalRow): number => Date.parse(Time);
+export const timeOf = ({ Time }: ChangesRow): number => Date.parse(Time);
 
 /** Whether a path has the service's name as a segment, with or without an extension. */
 export const mentions = (path: string, service: string): boolean =>
@@ -168,8 +168,8 @@ export function changeBefore(
     sinceMs,
     reasons = [],
   }: Pick<HealthProblem, "view" | "name" | "status" | "sinceMs"> & Partial<HealthProblem>,
-  oldestFirst: readonly Change[],
-): Change | undefined {
+  oldestFirst: readonly ChangeLine[],
+): ChangeLine | undefined {
   if (sinceMs === undefined || view !== "services" || status === "maintenance") return undefined;
   const starts = [sinceMs, ...reasons.flatMap((reason) => (reason.status === "critical" && reason.sinceMs) || [])];
   return oldestFirst.findLast(
@@ -185,9 +185,9 @@ export function changeBefore(
 }
 
 /** Begins the sentence about that change: "5 s before this began," is followed by the change's title and text. */
-export const leadOf = ({ atMs }: Change, sinceMs: number): string =>
+export const leadOf = ({ atMs }: ChangeLine, sinceMs: number): string =>
   `${duration(Math.max(1000, sinceMs - atMs))} before this began,`;
 
 /** Whether a row gives a check another status, or its first. */
-export const changesStatus = ({ Kind, Before, After }: JournalRow): boolean =>
+export const changesStatus = ({ Kind, Before, After }: ChangesRow): boolean =>
   Kind === "check" && Before?.Status !== After?.Status;

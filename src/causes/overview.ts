@@ -1,7 +1,7 @@
 // What the web UI's first view and the command `status` say about a whole datacenter.
 import type { FailingCheck } from "../types/journal.ts";
 import type { RouteProblem } from "../types/route-health.ts";
-import { type CatalogRow, type CheckRow, type Group, type NodeRow, type ServiceRow, tagsOf } from "./catalog.ts";
+import { type CatalogRow, type CheckRow, type CatalogGroup, type NodeRow, type ServiceRow, tagsOf } from "./catalog.ts";
 import type { HealthProblem } from "./problems.ts";
 import { count, someOf } from "./words.ts";
 
@@ -31,7 +31,8 @@ export const isObjectItself = (agent: AgentKind | null, row?: Partial<ServiceRow
   isObjectOf(agent, row?.Node) && (row?.ID === "consul" || row?.CheckID === "serfHealth");
 
 /** Whether nothing but the servers' own service is registered. */
-export const hasNoOwnService = (services: readonly Group[]): boolean => services.every(({ name }) => name === "consul");
+export const hasNoOwnService = (services: readonly CatalogGroup[]): boolean =>
+  services.every(({ name }) => name === "consul");
 
 /** A row of /v1/watch/health/since. */
 export type SinceRow = Pick<FailingCheck, "Since" | "TroubleSince"> & { readonly Status: string };
@@ -61,7 +62,7 @@ export function routedWith(routes: readonly RouteProblem[], state: RouteProblem[
 }
 
 /** What a list of services says beside one: its routes' trouble, its dead nodes, or else its tags. */
-export function remarkOn(service: Group, gap: string): string {
+export function remarkOn(service: CatalogGroup, gap: string): string {
   if (service.routeNote) return service.routeNote;
   const lost = new Set(service.instances.filter(({ status }) => status === "hit").map(({ node }) => node));
   return lost.size > 0

@@ -2,11 +2,11 @@
 import type { RouteProblem } from "../types/route-health.ts";
 import {
   type Catalog,
-  type CatalogNode,
+  type NodeWithInstances,
   type CheckRow,
   entry,
-  type Group,
-  type Instance,
+  type CatalogGroup,
+  type InstanceOnNode,
   outOf,
   sizeOf,
   type Status,
@@ -28,7 +28,7 @@ export interface HealthProblem {
   /** For a service without a healthy instance, why each instance gets no traffic. Otherwise empty. */
   readonly reasons: readonly Reason[];
   readonly output: string;
-  readonly instances: readonly Instance[];
+  readonly instances: readonly InstanceOnNode[];
   /** When it began. Undefined if that was before the journal begins. */
   readonly sinceMs: number | undefined;
   /** The services that it leaves without an instance that gets traffic, or whose routes then all fail. */
@@ -49,7 +49,7 @@ export interface Reason {
   readonly text: string;
   /** Empty if the reason is a node, whose own problem has the output. */
   readonly output: string;
-  readonly instances: readonly Instance[];
+  readonly instances: readonly InstanceOnNode[];
   readonly sinceMs: number | undefined;
 }
 
@@ -74,7 +74,7 @@ export const byUrgency = (a: HealthProblem, b: HealthProblem): number =>
   byName(a.key, b.key);
 
 /** The problems that belong to one service, worst first. */
-export function problemsOfService(service: Group, catalog: Catalog, since: Since): HealthProblem[] {
+export function problemsOfService(service: CatalogGroup, catalog: Catalog, since: Since): HealthProblem[] {
   if (service.status === "passing" || isLostWithOneNode(service)) return [];
   return isDown(service) ? [ofOutage(service, catalog, since)] : ofService(service, since);
 }
@@ -95,11 +95,11 @@ export const routeText = ({ name, summary }: HealthProblem, { Service, Cause, Ef
   Service === name && Cause === summary ? Effect : `${Service} ${Cause}. ${Effect}`;
 
 /** No instance gets traffic. A service that is wholly in maintenance was taken out on purpose, and does not count. */
-const isDown = (service: Group): boolean =>
+const isDown = (service: CatalogGroup): boolean =>
   outOf(service) === sizeOf(service) && service.counts.maintenance < sizeOf(service);
 
 /** Such an outage belongs to the node's problem. Otherwise, each service of a dead node would be a problem. */
-const isLostWithOneNode = (service: Group): boolean =>
+const isLostWithOneNode = (service: CatalogGroup): boolean =>
   service.counts.hit === sizeOf(service) && service.instances.every(({ node }) => node === service.instances[0]!.node);
 
 const haveNoHealthyInstance = (names: readonly string[]): string =>
@@ -109,7 +109,7 @@ const inMaintenance = ({ Notes }: CheckRow, where = ""): string =>
   `in maintenance${where}${Notes ? `: “${firstLine(Notes)}”` : ""}`;
 
 /** The check that explains a node's status best. */
-function mainCheckOf({ checks, status }: CatalogNode): CheckRow {
+function mainCheckOf({ checks, status }: NodeWithInstances): CheckRow {
   const failing = checks.filter((check) => statusOfCheck(check) === status);
   return failing.find(({ CheckID }) => CheckID === "serfHealth") ?? failing[0]!;
 }
@@ -124,15 +124,15 @@ function stateOfNode(check: CheckRow, isOne = true): string {
 }
 
 /** The problem of a node that does not pass. */
-export function problemOfNode(node: CatalogNode, { services }: Catalog, since: Since): HealthProblem {
+export function problemOfNode(node: NodeWithInstances, { services }: Catalog, since: Since): HealthProblem {
   const { name, status, checks, instances } = node;
   const check = mainCheckOf(node);
-  const hit = new Map<Group, number>();
+  const hit = new Map<CatalogGroup, number>();
   for (const instance of instances) {
     const service = services.get(instance.service)!;
     hit.set(service, (hit.get(service) ?? 0) + 1);
   }
-  const namesOf = (some: readonly Group[]): string[] => some.map((service) => service.name).sort(byName);
+  const namesOf = (some: readonly CatalogGroup[]): string[] => some.map((service) => service.name).sort(byName);
   const outages = namesOf([...hit.keys()].filter(isLostWithOneNode));
   const affects = status === "critical" && hit.size > outages.length;
   return {
@@ -159,12 +159,12 @@ export function problemOfNode(node: CatalogNode, { services }: Catalog, since: S
 
 /** Instances that fail in the same way, and the check of each that says so. */
 interface Cause {
-  readonly instances: Instance[];
+  readonly instances: InstanceOnNode[];
   readonly checks: CheckRow[];
 }
 
 /** Groups the failing instances. One without a failing check of its own is left out, unless `nodes` are given. */
-function causesOf(service: Group, nodes?: Catalog["nodes"]): [key: string, cause: Cause][] {
+function causesOf(service: CatalogGroup, nodes?: Catalog["nodes"]): [key: string, cause: Cause][] {
   const causes = new Map<string, Cause>();
   for (const instance of service.instances) {
     const { status } = instance;
@@ -187,7 +187,7 @@ function causesOf(service: Group, nodes?: Catalog["nodes"]): [key: string, cause
 const outputOf = (check: CheckRow): string =>
   statusOfCheck(check) === "maintenance" ? "" : check.Output.trim() || `The check “${check.Name}” gave no output.`;
 
-function ofService(service: Group, since: Since): HealthProblem[] {
+function ofService(service: CatalogGroup, since: Since): HealthProblem[] {
   const total = sizeOf(service);
   return causesOf(service).map(([key, { instances, checks }]) => {
     const { status } = instances[0]!;
@@ -215,7 +215,7 @@ function ofService(service: Group, since: Since): HealthProblem[] {
 
 const keepsTrafficAway = ({ Status }: CheckRow): boolean => Status !== "passing" && Status !== "warning";
 
-function ofOutage(service: Group, { nodes }: Catalog, since: Since): HealthProblem {
+function ofOutage(service: CatalogGroup, { nodes }: Catalog, since: Since): HealthProblem {
   const rank = ({ status }: Reason): number => (status === "critical" ? 0 : status === "hit" ? 1 : 2);
   const reasons = causesOf(service, nodes)
     .map(([key, cause]) => reasonOf(key, cause, since))
@@ -264,7 +264,7 @@ function reasonOf(key: string, { instances, checks }: Cause, since: Since): Reas
 }
 
 /** An output without the numbers, addresses and IDs that differ between instances. */
-const gist = (output: string, { id, node }: Instance): string =>
+const gist = (output: string, { id, node }: InstanceOnNode): string =>
   firstLine(output)
     .replace(/\[[\da-f:]+\]/gi, "0")
     .replace(/[\w.-]+/g, (word) => (/\d/.test(word) || word === id || word === node ? "#" : word));
@@ -279,7 +279,7 @@ function earliest(checks: readonly CheckRow[], since: Since): number | undefined
 /** Which services have no instance that gets traffic, and how many instances get none. */
 export function trafficSummary({ services }: Catalog): string {
   const all = [...services.values()];
-  const sum = (of: (service: Group) => number): number => all.reduce((total, service) => total + of(service), 0);
+  const sum = (of: (service: CatalogGroup) => number): number => all.reduce((total, service) => total + of(service), 0);
   const total = sum(({ instances }) => instances.length);
   const out = sum(outOf);
   if (total === 0) return "";

@@ -8,7 +8,7 @@ import type { CheckSpec } from "./spec.ts";
 import { ResultCounter, type ResultCounts } from "./status-and-thresholds.ts";
 
 /** The per-check state that must survive the checker's sleep. */
-export interface KeptResult extends ResultCounts {
+export interface CheckerMemory extends ResultCounts {
   status: CheckStatus;
   output: string;
   /** Its last run failed after holding a connection for long. */
@@ -20,7 +20,7 @@ export interface KeptResult extends ResultCounts {
 /** Inputs to the machine. */
 export type RoundsInput =
   /** Adds a check, due immediately. One that comes with its saved result waits for its round, unless it `isDue`. */
-  | { type: "set"; task: CheckerTask; kept?: KeptResult | null; isDue?: boolean }
+  | { type: "set"; task: CheckerTask; kept?: CheckerMemory | null; isDue?: boolean }
   | { type: "remove"; id: string }
   /** A run has ended. `bypass` skips the thresholds. Results of cancelled runs are dropped. */
   | { type: "result"; id: string; run: number; status: CheckStatus; output: string; bypass: boolean; isSlow?: boolean }
@@ -31,14 +31,14 @@ export type RoundsEffect =
   | { type: "run"; id: string; run: number; spec: CheckSpec; isSlow: boolean }
   | { type: "cancel"; id: string; run: number }
   /** Persist this result. If `isNews` (a status change, or this revision's first result), report it to the agent. */
-  | { type: "keep"; id: string; kept: KeptResult; isNews: boolean };
+  | { type: "keep"; id: string; kept: CheckerMemory; isNews: boolean };
 
 interface Entry {
   readonly id: string;
   readonly revision: number;
   readonly spec: CheckSpec;
   readonly counter: ResultCounter;
-  kept: KeptResult | null;
+  kept: CheckerMemory | null;
   /** The id of the current run, or 0. */
   run: number;
   /** When the last run ended. Null after a sleep. */
@@ -69,7 +69,7 @@ export class CheckRounds {
   }
 
   /** Returns a check's current result, or null if it has none yet. */
-  resultOf(id: string): KeptResult | null {
+  resultOf(id: string): CheckerMemory | null {
     return this.#entries.get(id)?.kept ?? null;
   }
 

@@ -1,10 +1,10 @@
 // Converts a check definition from a file or request into the spec that the scheduler runs.
-import type { CheckDefinition } from "../config/definitions/check-definition.ts";
+import type { ParsedCheck } from "../config/definitions/check-definition.ts";
 import { OperationalError } from "../types/error.ts";
 import type { CheckSpec, CheckTarget } from "./spec.ts";
 
 /** @throws OperationalError `invalid-request` if the check type is invalid. `checkFault` catches this earlier. */
-export function checkSpec(definition: CheckDefinition): CheckSpec {
+export function checkSpec(definition: ParsedCheck): CheckSpec {
   return {
     intervalMs: definition.intervalMs,
     timeoutMs: definition.timeoutMs,
@@ -17,7 +17,7 @@ export function checkSpec(definition: CheckDefinition): CheckSpec {
   };
 }
 
-function targetOf(definition: CheckDefinition): CheckTarget {
+function targetOf(definition: ParsedCheck): CheckTarget {
   const { type: kind, tlsServerName, tlsSkipVerify } = definition;
   const tls = { tlsServerName, tlsSkipVerify };
   switch (kind) {

@@ -1,6 +1,6 @@
 // Locates the agent: flags first, then the environment, then http://127.0.0.1:8500. Variable names follow
 // https://developer.hashicorp.com/consul/commands#environment-variables
-import type { Client } from "../client/command-client.ts";
+import type { CommandClient } from "../client/command-client.ts";
 import { createClient } from "../client/command-client.ts";
 import type { ClientOptions } from "../client/app-client.ts";
 import { asciiFileText } from "../config/file-text.ts";
@@ -11,7 +11,7 @@ import { encodeBase64 } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
 import { withoutOwnSecret } from "../util/shown-path.ts";
 import { CliError } from "./cli-error.ts";
-import type { CliIo, Fetch, TransportOptions } from "./io.ts";
+import type { CliIo, Fetch, CliTransportOptions } from "./io.ts";
 
 const group = "HTTP API Options";
 
@@ -131,7 +131,7 @@ export interface ConnectionSettings {
 export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" | "fetch" | "transport">;
 
 /** Creates a command's client. @throws CliError as `resolveConnection` does. */
-export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
+export async function connect(io: CliIo, flags: FlagValues): Promise<CommandClient> {
   const options = await connectionOf(io, flags);
   return createClient({ ...options, ...(options.fetch as Fetch).light });
 }
@@ -157,7 +157,7 @@ export async function connectionOf(io: CliIo, flags: FlagValues, address?: strin
 export async function resolveConnection(io: ConnectionIo, settings: ConnectionSettings): Promise<ClientOptions> {
   const { env } = io;
   const { url: address, ...socket } = locate(settings.address || env.CONSUL_HTTP_ADDR, env.CONSUL_HTTP_SSL);
-  const transport: TransportOptions = socket;
+  const transport: CliTransportOptions = socket;
   if (address.startsWith("https:")) await readTls(io, settings, transport);
   const headers: Record<string, string> = {};
   const auth = env.CONSUL_HTTP_AUTH;
@@ -181,7 +181,7 @@ function locate(given: string | undefined, ssl: string | undefined): ReturnType<
   throw new CliError(`Error connecting to Consul agent: bad address "${given}"`);
 }
 
-async function openTransport(io: ConnectionIo, options: TransportOptions): Promise<Fetch> {
+async function openTransport(io: ConnectionIo, options: CliTransportOptions): Promise<Fetch> {
   if (Object.keys(options).length === 0) return io.fetch;
   const what = options.unixSocket === undefined ? "Custom certificates" : "Unix sockets";
   if (io.transport === undefined)
@@ -206,7 +206,7 @@ async function resolveToken(io: ConnectionIo, { token, tokenFile }: ConnectionSe
   return fromFile || token || io.env.CONSUL_HTTP_TOKEN || undefined;
 }
 
-async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: TransportOptions): Promise<void> {
+async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: CliTransportOptions): Promise<void> {
   const { env } = io;
   const caFile = settings.caFile || env.CONSUL_CACERT;
   const caPath = settings.caPath || env.CONSUL_CAPATH;

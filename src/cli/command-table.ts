@@ -1,8 +1,8 @@
 // The table of all commands, used for dispatch and to generate help. A command line loads only the module it needs.
-import type { Command, CommandModule } from "./command.ts";
+import type { CliCommand, CommandModule } from "./command.ts";
 import { unsupported } from "./commands/unsupported.ts";
 
-const groups: readonly Command[] = [
+const groups: readonly CliCommand[] = [
   { name: "catalog", synopsis: "Reads the catalog of nodes and services" },
   { name: "kv", synopsis: "Reads and writes the key-value store" },
   { name: "operator", synopsis: "Tools for cluster operators" },
@@ -61,7 +61,7 @@ const coreCommands: readonly CommandModule[] = [
 export async function loadCommands(
   ofFeatures: readonly CommandModule[],
   words?: readonly string[],
-): Promise<Command[]> {
+): Promise<CliCommand[]> {
   const isNamed = (name: string): boolean => words === undefined || startsWith(words, name);
   const modules = [...coreCommands, ...ofFeatures].filter(([names]) => [names].flat().some(isNamed));
   const loaded = await Promise.all(modules.map(([, load]) => load()));
@@ -69,7 +69,7 @@ export async function loadCommands(
 }
 
 /** Returns the command whose name is the longest prefix of `words`. */
-export function findCommand(table: readonly Command[], words: readonly string[]): Command | null {
+export function findCommand(table: readonly CliCommand[], words: readonly string[]): CliCommand | null {
   const named = table.filter(({ name }) => startsWith(words, name));
   return named.sort((a, b) => b.name.length - a.name.length)[0] ?? null;
 }

@@ -1,6 +1,6 @@
 // The command interface and the context that a command runs in. command-table.ts lists the commands; run.ts has the
 // argument parsing, help and error handling that they share.
-import type { Client } from "../client/command-client.ts";
+import type { CommandClient } from "../client/command-client.ts";
 import type { ReadOptions } from "../client/transport.ts";
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import type { Feature } from "../http/feature.ts";
@@ -20,7 +20,7 @@ export { CliError, UsageError } from "./cli-error.ts";
 export const program = "proconsul";
 
 /** An entry of the command table. */
-export interface Command {
+export interface CliCommand {
   /** The full name, such as "kv get". */
   readonly name: string;
   /** One line, for the list of commands. */
@@ -53,7 +53,7 @@ export interface Command {
 /** The words that a module's commands begin with, and a function that loads those commands. */
 export type CommandModule = readonly [
   names: string | readonly string[],
-  load: () => Promise<Command | readonly Command[]>,
+  load: () => Promise<CliCommand | readonly CliCommand[]>,
 ];
 
 /** What the optional features add to the command line. The runtime passes it in. */
@@ -82,7 +82,7 @@ export class Invocation {
   readonly flags: FlagValues;
   readonly features: CliFeatures;
   readonly #readsPast: boolean;
-  #client: Promise<Client> | null = null;
+  #client: Promise<CommandClient> | null = null;
 
   constructor(io: CliIo, flags: FlagValues, features: CliFeatures, readsPast: boolean = false) {
     this.features = features;
@@ -116,7 +116,7 @@ export class Invocation {
   }
 
   /** Creates the client from flags and environment on first use. @throws CliError if they are invalid. */
-  client(): Promise<Client> {
+  client(): Promise<CommandClient> {
     this.#client ??= connect(this.io, this.flags);
     return this.#client;
   }

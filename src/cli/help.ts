@@ -1,22 +1,22 @@
 // Generates the `-help` output from the command table.
 import { type FlagSpec, usageText } from "../config/flag-parser.ts";
-import { type Command, program } from "./command.ts";
+import { type CliCommand, program } from "./command.ts";
 import { connectionFlags } from "./agent-address-and-token.ts";
 import { atFlag } from "./moment.ts";
 
 /** All flags a command takes. */
-export function flagsOf(command: Command): readonly FlagSpec[] {
+export function flagsOf(command: CliCommand): readonly FlagSpec[] {
   const own = [...(command.flags ?? []), ...(command.past ? [atFlag] : [])];
   return command.http ? [...own, ...connectionFlags] : own;
 }
 
 /** The program's help, which lists the top-level commands. */
-export function programHelp(table: readonly Command[]): string {
+export function programHelp(table: readonly CliCommand[]): string {
   return `Usage: ${program} [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n${list(table, "")}`;
 }
 
 /** The help for one command or group. */
-export function commandHelp(table: readonly Command[], command: Command): string {
+export function commandHelp(table: readonly CliCommand[], command: CliCommand): string {
   const isGroup = command.run === undefined;
   const operands = isGroup ? "<subcommand> [options] [args]" : (command.operands ?? "[options]");
   const head = `Usage: ${program} ${command.name} ${operands}`.trimEnd();
@@ -26,12 +26,12 @@ export function commandHelp(table: readonly Command[], command: Command): string
 }
 
 /** The line after an error that points to the command's help. */
-export function helpHint({ name }: Pick<Command, "name">): string {
+export function helpHint({ name }: Pick<CliCommand, "name">): string {
   return `Help: ${program} ${name} -h`;
 }
 
 /** Lists the direct subcommands of `prefix`. */
-function list(table: readonly Command[], prefix: string): string {
+function list(table: readonly CliCommand[], prefix: string): string {
   const rows = table
     .filter(({ name, hidden }) => !hidden && name.startsWith(prefix) && !name.slice(prefix.length).includes(" "))
     .map(({ name, synopsis }): [string, string] => [name.slice(prefix.length), synopsis])

@@ -100,13 +100,13 @@ export interface CliIo {
    */
   readonly fetch: Fetch;
   /** Returns a `fetch` for a Unix socket, custom CA or client certificate. Absent if unsupported. */
-  transport?(options: TransportOptions): Promise<Fetch>;
+  transport?(options: CliTransportOptions): Promise<Fetch>;
 
   /** Returns a function that says how far the body of the next request with this signal has got. */
   followUpload?(signal: AbortSignal): Promise<() => Promise<Sent>>;
 
   /** Serves HTTP on 127.0.0.1. Port 0 picks a free one. Absent if unsupported. */
-  serve?(port: number, handle: (request: Request) => Promise<Response>): Promise<LocalServer>;
+  serve?(port: number, handle: (request: Request) => Promise<Response>): Promise<LoopbackServer>;
   /** Opens an address in the user's browser. Does nothing if there is none. */
   browse?(url: string): void;
 
@@ -243,7 +243,7 @@ export interface ServerSeed {
 export type PackageSource = { url: string } | { archive: Uint8Array };
 
 /** A running HTTP server on loopback. */
-export interface LocalServer {
+export interface LoopbackServer {
   readonly port: number;
   close(): void;
 }
@@ -289,7 +289,7 @@ export interface ChildExit {
   signal: string | null;
 }
 
-export interface TransportOptions {
+export interface CliTransportOptions {
   /** The path of a Unix socket to connect to, instead of the URL's host. */
   unixSocket?: string;
   /** PEM text. */

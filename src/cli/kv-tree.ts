@@ -5,7 +5,7 @@ import { type ClientError, segments, type Transport } from "../client/transport.
 import type { KeyValue } from "../client/types.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
-import { Transfer } from "./transfer.ts";
+import { PayloadTransfer } from "./transfer.ts";
 
 const FORBIDDEN = 403;
 const NOT_FOUND = 404;
@@ -18,7 +18,7 @@ const NOT_FOUND = 404;
 export async function* readTree(call: Invocation, prefix: string, ifHidden?: Error): AsyncGenerator<KeyValue[]> {
   const { transport } = await call.client();
   call.io.printsData?.();
-  const transfer = new Transfer(call.io, transport, "Reading keys");
+  const transfer = new PayloadTransfer(call.io, transport, "Reading keys");
   try {
     yield* entriesOf(call, transport, transfer, prefix, ifHidden);
   } finally {
@@ -29,7 +29,7 @@ export async function* readTree(call: Invocation, prefix: string, ifHidden?: Err
 async function* entriesOf(
   call: Invocation,
   transport: Transport,
-  transfer: Transfer,
+  transfer: PayloadTransfer,
   prefix: string,
   ifHidden: Error | undefined,
 ): AsyncGenerator<KeyValue[]> {

@@ -1,21 +1,25 @@
 // Checks the operand count against the command's usage line, where "..." means any number. This stops a command from
 // silently ignoring an undocumented operand.
 import { type FlagSpec, parseFlags } from "../config/flag-parser.ts";
-import { type Command, program } from "./command.ts";
+import { type CliCommand, program } from "./command.ts";
 
 /** Commands without operands that change no data, and for which Consul ignores extra words. */
 const HARMLESS =
   /^(?:members|info|keygen|version|monitor|reload|debug)$|^(?:acl|config|intention|connect|operator|services) .*\b(?:list|read|preview|list-peers|get-config|state|instances|exported-services)$/;
 
 /** Returns a warning if the command runs without these extra words, otherwise null. An option is never dropped. */
-export function ignoredOperands({ name }: Command, words: readonly string[]): string | null {
+export function ignoredOperands({ name }: CliCommand, words: readonly string[]): string | null {
   if (words.length === 0 || !HARMLESS.test(name) || words.some((word) => word.startsWith("-"))) return null;
   // The words are not repeated, because one may be a secret.
   return `Warning: "${name}" takes no arguments, so they are ignored.`;
 }
 
 /** Returns an error message if there are too many operands or a flag follows them, otherwise null. */
-export function operandsFault(command: Command, flags: readonly FlagSpec[], words: readonly string[]): string | null {
+export function operandsFault(
+  command: CliCommand,
+  flags: readonly FlagSpec[],
+  words: readonly string[],
+): string | null {
   if (command.passthrough || command.raw || ignoredOperands(command, words) !== null) return null;
   const { name, operands = "" } = command;
   const names = (operands.match(/\[[^\]]*\]|\S+/g) ?? []).filter((each) => each !== "[options]");

@@ -2,7 +2,7 @@
 import type { CliIo } from "./io.ts";
 
 /** The state of the work. Without `bytes`, the line shows only for how long it has had this label. */
-export interface Progress {
+export interface WorkProgress {
   readonly label: string;
   readonly bytes?: number | undefined;
   readonly totalBytes?: number | undefined;
@@ -17,7 +17,7 @@ const REDRAW_MS = 250;
 const RATE_MS = 10_000;
 
 /** Shows what `read` returns until the result is called. Null hides the line. Does nothing without a terminal. */
-export function showProgress(io: CliIo, read: () => Progress | null): () => void {
+export function showProgress(io: CliIo, read: () => WorkProgress | null): () => void {
   if (io.statusLine === undefined || io.every === undefined) return () => {};
   const startedMs = io.now();
   let label: string | undefined;
@@ -49,7 +49,7 @@ export function showProgress(io: CliIo, read: () => Progress | null): () => void
 }
 
 /** Shows what `read` returns while `work` runs. */
-export async function withProgress<T>(io: CliIo, read: () => Progress | null, work: () => Promise<T>): Promise<T> {
+export async function withProgress<T>(io: CliIo, read: () => WorkProgress | null, work: () => Promise<T>): Promise<T> {
   const stop = showProgress(io, read);
   try {
     return await work();
@@ -58,7 +58,7 @@ export async function withProgress<T>(io: CliIo, read: () => Progress | null, wo
   }
 }
 
-function progressText(progress: Progress, bytesPerMs: number | null, elapsedMs: number): string {
+function progressText(progress: WorkProgress, bytesPerMs: number | null, elapsedMs: number): string {
   const { label, bytes, totalBytes, isUpperBound = false } = progress;
   if (bytes === undefined) return `${label}: ${timeText(elapsedMs)}`;
   let text = `${label}: ${isUpperBound ? "at most " : ""}${sizeText(bytes)}`;

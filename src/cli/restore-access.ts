@@ -1,5 +1,5 @@
 // What the commands that restore say about tokens.
-import type { Client } from "../client/command-client.ts";
+import type { CommandClient } from "../client/command-client.ts";
 import { ClientError } from "../client/transport.ts";
 import { FrameWriter } from "../codec/snapshot-frame.ts";
 import { packSnapshotFile } from "../server/snapshots/pack-snapshot-file.ts";
@@ -9,7 +9,7 @@ import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { printableLine } from "./escape-control-characters.ts";
 import { linksLeftOff } from "./links-left-off.ts";
-import { during, Transfer } from "./transfer.ts";
+import { during, PayloadTransfer } from "./transfer.ts";
 
 /** `open`: there is no access to protect. Otherwise, why the datacenter could not say. */
 export type Protection = "protected" | "open" | ClientError;
@@ -18,7 +18,7 @@ export type Protection = "protected" | "open" | ClientError;
  * Asks with an empty snapshot, so that no large file goes to a version that cannot answer.
  * @throws CliError if `-access` is set, and would be ignored.
  */
-export async function protectionOf(call: Invocation, { snapshot }: Client): Promise<Protection> {
+export async function protectionOf(call: Invocation, { snapshot }: CommandClient): Promise<Protection> {
   const access = accessOf(call);
   const empty = await packSnapshotFile(new FrameWriter().finish(), 1, 0);
   try {
@@ -38,7 +38,7 @@ const whyUnknown = (error: ClientError): string =>
 /** Prints what a restore of the file would do to access, and returns that. @throws ClientError */
 export async function previewAccess(
   call: Invocation,
-  { snapshot, transport }: Client,
+  { snapshot, transport }: CommandClient,
   protection: Protection,
   file: Uint8Array,
 ): Promise<AccessReport | null> {
@@ -46,7 +46,7 @@ export async function previewAccess(
     call.print("Access: no token is in force here. The snapshot's tokens will apply once ACLs are on.");
   else if (protection !== "protected") call.warn(`Could not check what happens to access: ${whyUnknown(protection)}`);
   if (protection !== "protected") return null;
-  const { Access } = await during(new Transfer(call.io, transport, "Checking access", file.length), (transfer) =>
+  const { Access } = await during(new PayloadTransfer(call.io, transport, "Checking access", file.length), (transfer) =>
     transfer.send(file.length, (signal) =>
       snapshot.restoreWith(file, { access: accessOf(call), dryRun: true, force: call.flags.bool("force"), signal }),
     ),
@@ -58,7 +58,7 @@ export async function previewAccess(
 /** Restores a file by the route that the datacenter has. @throws ClientError */
 export async function restoreFile(
   call: Invocation,
-  { snapshot, transport }: Client,
+  { snapshot, transport }: CommandClient,
   protection: Protection,
   file: Uint8Array,
 ): Promise<Restored> {
@@ -69,7 +69,7 @@ export async function restoreFile(
       : { LeftOut: await snapshot.restore(file, { signal }), Access: null };
   // Buffers may hold the rest of the file already.
   call.io.interruptNote?.("Interrupted. The restore may still be applied: check the data before you go on.");
-  return during(new Transfer(call.io, transport, "Restoring", file.length), (transfer) =>
+  return during(new PayloadTransfer(call.io, transport, "Restoring", file.length), (transfer) =>
     transfer.send(file.length, restore),
   ).finally(() => call.io.interruptNote?.(""));
 }

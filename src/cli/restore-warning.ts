@@ -1,6 +1,6 @@
 // What replication will do to a restore. A restore replaces the state of one datacenter, and must not overwrite what
 // the others hold: one that is rebuilt from a backup needs their newer data. So replicated data comes back from them.
-import type { Client } from "../client/command-client.ts";
+import type { CommandClient } from "../client/command-client.ts";
 import { ClientError } from "../client/transport.ts";
 import type { ReplicationLinkStatus } from "../client/types.ts";
 import type { Invocation } from "./command.ts";
@@ -12,7 +12,7 @@ import { hint } from "./shell-hints.ts";
 export type SharedPrefixes = readonly string[];
 
 /** Warns about the parts of a restore that will not hold, and says what to do. Call it before the question. */
-export async function warnOfReplication(call: Invocation, { operator }: Client): Promise<SharedPrefixes> {
+export async function warnOfReplication(call: Invocation, { operator }: CommandClient): Promise<SharedPrefixes> {
   let links: readonly ReplicationLinkStatus[];
   try {
     links = (await operator.replication()).Links;
@@ -30,7 +30,11 @@ export async function warnOfReplication(call: Invocation, { operator }: Client):
 }
 
 /** Prints the commands that carry the restored keys to the other datacenters. Call it after the restore. */
-export async function adviseAfterRestore(call: Invocation, { history }: Client, shared: SharedPrefixes): Promise<void> {
+export async function adviseAfterRestore(
+  call: Invocation,
+  { history }: CommandClient,
+  shared: SharedPrefixes,
+): Promise<void> {
   if (shared.length === 0) return;
   let index: number | undefined;
   try {

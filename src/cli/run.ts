@@ -4,7 +4,7 @@ import { ClientError } from "../client/transport.ts";
 import { FlagValues, parseFlags } from "../config/flag-parser.ts";
 import { OperationalError } from "../types/error.ts";
 import { findCommand, loadCommands } from "./command-table.ts";
-import { CliError, type CliFeatures, type Command, Invocation, UsageError } from "./command.ts";
+import { CliError, type CliFeatures, type CliCommand, Invocation, UsageError } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
@@ -26,7 +26,7 @@ export async function runCli(io: CliIo, features: CliFeatures): Promise<number> 
   if (named > 0 && !args[named]!.startsWith("-")) return helpOn(io, features, args.slice(named));
   const command = findCommand(await loadCommands(features.commands, args), args);
   if (command?.run === undefined) return explain(io, await loadCommands(features.commands), args);
-  return runCommand(io, features, command as Required<Command>, wordsAfter(command, args));
+  return runCommand(io, features, command as Required<CliCommand>, wordsAfter(command, args));
 }
 
 /** Answers "--help kv get" like "kv get --help". Later words are dropped, so that nothing can run. */
@@ -35,11 +35,11 @@ async function helpOn(io: CliIo, features: CliFeatures, words: readonly string[]
   const command = findCommand(table, words);
   if (command === null) return explain(io, table, words);
   if (command.run === undefined) return explain(io, table, [...command.name.split(" "), "-h"]);
-  return runCommand(io, features, command as Required<Command>, ["-h"]);
+  return runCommand(io, features, command as Required<CliCommand>, ["-h"]);
 }
 
 /** Answers a command line that names nothing to run. */
-async function explain(io: CliIo, table: readonly Command[], args: readonly string[]): Promise<number> {
+async function explain(io: CliIo, table: readonly CliCommand[], args: readonly string[]): Promise<number> {
   const { misplacedFlag, unknownCommand } = await import("./suggest.ts");
   const group = findCommand(table, args);
   const words = group === null ? args : wordsAfter(group, args);
@@ -55,17 +55,17 @@ async function explain(io: CliIo, table: readonly Command[], args: readonly stri
   return group === null ? NO_SUCH_COMMAND : 1;
 }
 
-async function helpOf(io: CliIo, table: readonly Command[], command: Command): Promise<string> {
+async function helpOf(io: CliIo, table: readonly CliCommand[], command: CliCommand): Promise<string> {
   return (await import("./shell-hints.ts")).helpFor(io.env, commandHelp(table, command));
 }
 
-function wordsAfter({ name }: Command, args: readonly string[]): readonly string[] {
+function wordsAfter({ name }: CliCommand, args: readonly string[]): readonly string[] {
   return args.slice(name.split(" ").length);
 }
 
 /** Parses the words after a command's name, without running it. */
 export function parseWords(
-  command: Command,
+  command: CliCommand,
   words: readonly string[],
 ): { flags: FlagValues } | { fault: string } | { help: true } {
   if (command.raw) return { flags: new FlagValues(new Map(), words) };
@@ -80,7 +80,7 @@ export function parseWords(
 async function runCommand(
   io: CliIo,
   features: CliFeatures,
-  command: Required<Command>,
+  command: Required<CliCommand>,
   words: readonly string[],
 ): Promise<number> {
   const parsed = parseWords(command, words);

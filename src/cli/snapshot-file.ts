@@ -1,6 +1,6 @@
 // Reads the files that `snapshot save` writes. Each is a gzipped tar (util/snapshot-tar.ts) of the store's
 // records, framed as in server/snapshots/snapshot-store.ts.
-import type { Client } from "../client/command-client.ts";
+import type { CommandClient } from "../client/command-client.ts";
 import { ClientError, type ReadOptions } from "../client/transport.ts";
 import { FrameReader, startsAsFrames } from "../codec/snapshot-frame.ts";
 import { decode } from "../codec/value.ts";
@@ -13,7 +13,7 @@ import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { withProgress } from "./progress.ts";
 import { bytesOf, isPlace, localPath, readPlace } from "./snapshot-url.ts";
-import { during, Transfer } from "./transfer.ts";
+import { during, PayloadTransfer } from "./transfer.ts";
 
 /** Passes bytes through unchanged. The stream fails at the end unless they form a complete snapshot. */
 export function verifying(verified: (meta: SnapshotMeta) => void): TransformStream<Uint8Array, Uint8Array> {
@@ -54,18 +54,18 @@ export async function openSnapshot({ io }: Invocation, name: string): Promise<Ui
 /** Gives `take` an agent's snapshot file as it arrives. @throws ClientError, or CliError if it stalls or breaks off. */
 export function receiveSnapshot<T>(
   { io }: Invocation,
-  { snapshot, transport }: Client,
+  { snapshot, transport }: CommandClient,
   options: ReadOptions,
   take: (file: ReadableStream<Uint8Array>) => Promise<T>,
 ): Promise<T> {
-  return during(new Transfer(io, transport, "Receiving the snapshot"), async (transfer) => {
+  return during(new PayloadTransfer(io, transport, "Receiving the snapshot"), async (transfer) => {
     const { value } = await transfer.ask((signal) => snapshot.save({ ...options, signal }));
     return take(transfer.receive(value));
   });
 }
 
 /** Fetches a whole snapshot file from an agent. @throws as `receiveSnapshot` */
-export const fetchSnapshot = (call: Invocation, client: Client): Promise<Uint8Array> =>
+export const fetchSnapshot = (call: Invocation, client: CommandClient): Promise<Uint8Array> =>
   receiveSnapshot(call, client, call.reads, bytesOf);
 
 /** The records in our `state.bin`. @throws CliError or OperationalError if it is not ours or is damaged. */

@@ -2,10 +2,10 @@
 import { agentFlagSpecs } from "../config/agent-flags.ts";
 import { eitherOf, nearest } from "../util/did-you-mean.ts";
 import { findCommand } from "./command-table.ts";
-import { type Command, program } from "./command.ts";
+import { type CliCommand, program } from "./command.ts";
 
 /** The error line for an unknown command. `prefix` is its group, such as "kv ", or "" at the top level. */
-export function unknownCommand(table: readonly Command[], prefix: string, word: string): string {
+export function unknownCommand(table: readonly CliCommand[], prefix: string, word: string): string {
   const names = table.filter(({ hidden }) => !hidden).map(({ name }) => name);
   const siblings = names.filter((name) => name.startsWith(prefix) && !name.slice(prefix.length).includes(" "));
   const meant = nearest(prefix + word, siblings);
@@ -17,7 +17,7 @@ export function unknownCommand(table: readonly Command[], prefix: string, word: 
 }
 
 /** The error line for a flag given before the command. */
-export function misplacedFlag(table: readonly Command[], words: readonly string[]): string {
+export function misplacedFlag(table: readonly CliCommand[], words: readonly string[]): string {
   const flag = (words[0] as string).replace(/=.*/s, "");
   const commands = words.map((_, at) => findCommand(table, words.slice(at)));
   const isAgents = agentFlagSpecs.some(({ name }) => name === flag.replace(/^--?/, ""));

@@ -6,7 +6,7 @@ import { ClientError, type Transport } from "../client/transport.ts";
 import { LOWEST_BYTES_PER_MS, UNSEEN_BYTES_PER_MS } from "../rpc/link/link.ts";
 import { CliError } from "./cli-error.ts";
 import type { CliIo, Sent } from "./io.ts";
-import { type Progress, showProgress, sizeText, timeText } from "./progress.ts";
+import { type WorkProgress, showProgress, sizeText, timeText } from "./progress.ts";
 
 const LOOK_MS = 250;
 /** A longer gap between two looks means that this process was suspended, which is not the agent's silence. */
@@ -21,7 +21,7 @@ const STUCK_MS = 15 * 60_000;
 const HIDDEN_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The requests that move one payload, one after the other. It shows their progress until `end`. */
-export class Transfer {
+export class PayloadTransfer {
   readonly #io: CliIo;
   readonly #transport: Transport;
   readonly #label: string;
@@ -116,7 +116,7 @@ export class Transfer {
     );
   }
 
-  #progress(): Progress | null {
+  #progress(): WorkProgress | null {
     if (this.#fail === null && this.#stillMs >= GAP_MS_MAX) return null;
     const bytes = this.#movedBytes;
     if (bytes === 0 || bytes === this.#totalBytes) return { label: `${this.#label}: waiting for the agent` };
@@ -192,7 +192,10 @@ export class Transfer {
 }
 
 /** Runs `work` with a transfer, and ends that. */
-export async function during<T>(transfer: Transfer, work: (transfer: Transfer) => Promise<T>): Promise<T> {
+export async function during<T>(
+  transfer: PayloadTransfer,
+  work: (transfer: PayloadTransfer) => Promise<T>,
+): Promise<T> {
   try {
     return await work(transfer);
   } finally {

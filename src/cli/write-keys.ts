@@ -1,13 +1,13 @@
 // Writes many keys in order. A transaction saves a request and a sync for each key. Whatever it fails to write is sent
 // again in plain puts, which work where transactions do not, and stop at the very key that is refused.
-import type { Client } from "../client/command-client.ts";
+import type { CommandClient } from "../client/command-client.ts";
 import { MAY_HAVE_HAPPENED } from "../client/exchange.ts";
 import { ttlText } from "../client/kv/verbs.ts";
 import { ClientError } from "../client/transport.ts";
 import type { TxnOperation } from "../client/types.ts";
 import { CliError } from "./cli-error.ts";
 import type { Invocation } from "./command.ts";
-import type { Transfer } from "./transfer.ts";
+import type { PayloadTransfer } from "./transfer.ts";
 
 /** A key to write. */
 export interface NewKey {
@@ -37,7 +37,7 @@ export class KeyWriter {
   /** How many keys were left out because their time had passed. */
   expired = 0;
   readonly #call: Invocation;
-  readonly #client: Client;
+  readonly #client: CommandClient;
   readonly #keys: readonly NewKey[];
   /** The last entry for each key. */
   readonly #last: ReadonlyMap<string, NewKey>;
@@ -47,7 +47,7 @@ export class KeyWriter {
   #failed: NewKey | undefined;
   #batchKeys = BATCH_KEYS;
 
-  constructor(call: Invocation, client: Client, keys: readonly NewKey[]) {
+  constructor(call: Invocation, client: CommandClient, keys: readonly NewKey[]) {
     this.#call = call;
     this.#client = client;
     this.#keys = keys;
@@ -55,7 +55,7 @@ export class KeyWriter {
   }
 
   /** Prints each key once it is written. @throws at the first key that fails, or once `stop` aborts */
-  async run(transfer: Transfer, stop: AbortSignal): Promise<void> {
+  async run(transfer: PayloadTransfer, stop: AbortSignal): Promise<void> {
     const send: Send = (bytes, request) =>
       transfer
         .send(bytes, (signal) => request(AbortSignal.any([signal, stop])))

@@ -35,7 +35,7 @@ import { register } from "./registration/registration.ts";
 import type { UrlServiceOptions } from "./discovery/url-service.ts";
 import { registerUrl, sendUrl } from "./discovery/url-service.ts";
 import { sharedFeeds } from "./replica/registry.ts";
-import type { Feed } from "./replica/feed.ts";
+import type { ReplicaFeedCore } from "./replica/feed.ts";
 import type { ClientStorage } from "./replica/storage.ts";
 import { CLOSE_MS } from "./retries-and-timeouts.ts";
 import type { WatchSource } from "./watch/blocking-watch.ts";
@@ -137,7 +137,7 @@ export function clientWith<D extends Discovery>(
   find: (...given: Parameters<typeof discover>) => D,
   options: ClientOptions<TokenSource>,
   reader: Transport,
-  closing?: (feed: Feed<unknown>) => unknown,
+  closing?: (feed: ReplicaFeedCore<unknown>) => unknown,
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
   const failover = failoverOf(options);
   const transport = new Transport(options, queueOf(options), failover, keysOf(options));

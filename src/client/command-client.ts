@@ -11,7 +11,7 @@ import { Transport, type TransportOptions } from "./transport.ts";
 import { type Txn, txnCall } from "./api/txn.ts";
 
 /** One member for each area of the API. */
-export interface Client extends AdminAreas {
+export interface CommandClient extends AdminAreas {
   readonly kv: KvRequests & KvVerbs;
   readonly catalog: CatalogArea;
   readonly health: HealthArea;
@@ -22,7 +22,7 @@ export interface Client extends AdminAreas {
 }
 
 /** Creates a client. This sends no requests. */
-export function createClient(options: TransportOptions = {}): Client {
+export function createClient(options: TransportOptions = {}): CommandClient {
   // A command waits for as long as its user does, like those of Consul.
   const transport = new Transport({ silenceMs: Infinity, ...options }, undefined, undefined, keysOf(options));
   return {

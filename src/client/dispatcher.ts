@@ -1,23 +1,29 @@
 // Looks at the dispatcher of Node's `fetch`. The client cannot import undici, which Node has built in.
 
 /** The part of undici's dispatchers that the client uses. */
-export interface Dispatcher {
-  readonly constructor: { new (options: object): Dispatcher; readonly name: string; readonly prototype: Dispatcher };
+export interface UndiciDispatcher {
+  readonly constructor: {
+    new (options: object): UndiciDispatcher;
+    readonly name: string;
+    readonly prototype: UndiciDispatcher;
+  };
   readonly dispatch: unknown;
   close(): Promise<void>;
 }
 
 const runtime = globalThis as unknown as {
   process?: { versions: { undici?: string } };
-  [dispatcher: symbol]: Dispatcher | undefined;
+  [dispatcher: symbol]: UndiciDispatcher | undefined;
 };
 
 /** Undefined until undici is loaded. */
-export const globalDispatcher = (): Dispatcher | undefined =>
+export const globalDispatcher = (): UndiciDispatcher | undefined =>
   runtime[Symbol.for(`undici.globalDispatcher.${parseInt(runtime.process?.versions.undici ?? "") >= 8 ? 2 : 1}`)];
 
 /** The options of an ordinary `Agent`. Undefined for a proxy, a mock, or one with interceptors. */
-export function agentOptions(dispatcher: Dispatcher): { connect?: unknown; keepAliveTimeout?: number } | undefined {
+export function agentOptions(
+  dispatcher: UndiciDispatcher,
+): { connect?: unknown; keepAliveTimeout?: number } | undefined {
   const { name, prototype } = dispatcher.constructor;
   const options = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "options");
   if (name === "Agent" && dispatcher.dispatch === prototype.dispatch)

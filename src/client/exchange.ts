@@ -5,7 +5,7 @@ import { type Attempt, type Carried, isFull, type Queued, type Ready, type Recei
 import { following, isSameHost } from "./redirects.ts";
 import { ROTATIONS_MAX } from "./retries-and-timeouts.ts";
 import { sendOnce, sendRenewal } from "./send-once.ts";
-import { Silence, waitMsOf } from "./silence.ts";
+import { SilenceLimit, waitMsOf } from "./silence.ts";
 import { unproxied } from "./unproxied.ts";
 
 /** The key under which `fetch` gets a replica's `reload`. Only a test agent looks for it. */
@@ -33,7 +33,7 @@ interface Outgoing {
 }
 
 /** What a request takes from its client. */
-export interface Sender {
+export interface ExchangeOwner {
   fetch?: ClientFetch | { fetch: ClientFetch };
   headers?: Record<string, string>;
   /** The command line brings a lighter class, which loads faster than Node's. */
@@ -42,11 +42,11 @@ export interface Sender {
 
 /** Sends a request, and knows how far it got. */
 export class Exchange {
-  readonly #sender: Sender;
+  readonly #sender: ExchangeOwner;
   readonly #request: Outgoing;
   readonly #url: string;
   readonly #body: unknown;
-  readonly #silence: Silence;
+  readonly #silence: SilenceLimit;
   readonly #queued: Queued | undefined;
   readonly #streams: ((response: Response) => boolean) | undefined;
   /** Kept only if the client has headers, which a program may change for each call. A long queue would hold many. */
@@ -56,10 +56,10 @@ export class Exchange {
 
   /** @param streams tells whether the caller reads the body of this response. @throws TypeError for a bad token */
   constructor(
-    sender: Sender,
+    sender: ExchangeOwner,
     request: Outgoing,
     url: string,
-    silence: Silence,
+    silence: SilenceLimit,
     queued: Queued | undefined,
     streams?: (response: Response) => boolean,
   ) {
@@ -157,7 +157,7 @@ export class Exchange {
 
   /** The attempts of a call share its limit on silence. Only an answer that is arriving extends that. */
   #oneOfSeveral(url: string, init: RequestInit, onProgress?: () => void): Promise<Received> {
-    return this.#fetch(url, init, new Silence(Infinity, undefined, undefined, false), () => {
+    return this.#fetch(url, init, new SilenceLimit(Infinity, undefined, undefined, false), () => {
       if (!onProgress || init.signal?.aborted) return;
       this.#silence.restart();
       this.#request.options?.onProgress?.();
@@ -165,7 +165,7 @@ export class Exchange {
     });
   }
 
-  async #fetch(url: string, init: RequestInit, silence: Silence, onProgress?: () => void): Promise<Received> {
+  async #fetch(url: string, init: RequestInit, silence: SilenceLimit, onProgress?: () => void): Promise<Received> {
     const { background, lane } = this.#request.options ?? {};
     const send: typeof callFetch = background?.fetch ?? (lane === "renewals" ? sendRenewal : sendOnce);
     const step = (at: string, own: RequestInit): Promise<Response> => send(this.#sender.fetch, at, unproxied(at, own));
@@ -190,7 +190,7 @@ export class Exchange {
   }
 
   /** @throws TypeError without the token's text, which the runtime's own error would show */
-  #headers(token: string | undefined, given?: Sender["headers"]): Headers {
+  #headers(token: string | undefined, given?: ExchangeOwner["headers"]): Headers {
     const headers = new (this.#sender.Headers ?? Headers)(given);
     try {
       if (token) headers.set("X-Consul-Token", token);

@@ -2,7 +2,7 @@
 // an idle connection after seconds, but Bun and Deno keep it for minutes. So after a pause, requests avoid their pools.
 import { callFetch, isRuntimeFetch } from "./call-fetch.ts";
 import { firstSetTimeout, systemClock, unrefTimer } from "./clock.ts";
-import { agentOptions, type Dispatcher, globalDispatcher } from "./dispatcher.ts";
+import { agentOptions, type UndiciDispatcher, globalDispatcher } from "./dispatcher.ts";
 import { processWide } from "./process-wide.ts";
 import {
   DISTANT_CALLS_MAX,
@@ -79,8 +79,8 @@ function keepGood(pool: Pool): void {
 function nodePool(_address: string, _use: Use, isRenewal: boolean): Pool {
   let timersDue: Promise<void> | undefined;
   let wantsCopy = isRenewal;
-  let model: Dispatcher | undefined;
-  let copy: Dispatcher | undefined;
+  let model: UndiciDispatcher | undefined;
+  let copy: UndiciDispatcher | undefined;
   return {
     distrust() {
       wantsCopy = true;

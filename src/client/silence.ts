@@ -7,7 +7,7 @@ import { SILENCE_PARTS, UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
 export const TIMER_MAX_MS: number = 2 ** 31 - 1;
 
 /** The limit on silence of one request. */
-export class Silence {
+export class SilenceLimit {
   readonly #outer: AbortSignal | undefined;
   readonly #lasts: boolean;
   readonly #isLimited: boolean;

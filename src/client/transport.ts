@@ -6,13 +6,13 @@ import type { Uint64 } from "../types/records.ts";
 import type { InLane } from "./budget/budget.ts";
 import type { callFetch, ClientFetch } from "./call-fetch.ts";
 import type { Clock, Sleep } from "./clock.ts";
-import { Exchange, type Sender } from "./exchange.ts";
+import { Exchange, type ExchangeOwner } from "./exchange.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import { codeOf, mayHaveWritten } from "./outage.ts";
 import type { Carried, Queued, Ready, Received } from "./received.ts";
 import { locationOf } from "./redirects.ts";
 import { CUT_OFF_MS, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
-import { Silence, takesLong, timeoutSleep } from "./silence.ts";
+import { SilenceLimit, takesLong, timeoutSleep } from "./silence.ts";
 import { foreignReplyTest } from "./foreign-replies.ts";
 
 export type { ClientFetch };
@@ -191,7 +191,7 @@ export class Transport {
   readonly #carrier: Carrier | undefined;
   readonly #keys: Keys | undefined;
   readonly #sleep: Sleep | undefined;
-  readonly #defaults: TransportOptions<TokenSource> & Sender & { clock?: Partial<Clock> };
+  readonly #defaults: TransportOptions<TokenSource> & ExchangeOwner & { clock?: Partial<Clock> };
 
   constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue, carrier?: Carrier, keys?: Keys) {
     if (Array.isArray(options.address)) throw new TypeError("address takes one address: pass a list as addresses");
@@ -348,7 +348,7 @@ export class Transport {
     const token = typeof given === "function" ? () => this.token(options) : given;
     const [ms, sleep] = this.limit(options);
     const limitMs = !options.silenceMs && takesLong(method, path) ? Infinity : ms;
-    const silence = new Silence(limitMs, sleep, options.signal, !!streams);
+    const silence = new SilenceLimit(limitMs, sleep, options.signal, !!streams);
     const queued = this.#queue?.(this.#base, request, limitMs, sleep);
     const carry = this.#carrier
       ? (ready: Ready) => this.#carrier!.carry(request, ready, limitMs, sleep)

@@ -4,7 +4,7 @@
 import type {
   Ack,
   GossipAnswer,
-  Coordinate,
+  GossipCoordinate,
   MemberRecord,
   MemberRow,
   MemberState,
@@ -14,7 +14,7 @@ import type {
   Tags,
   Update,
   GossipEvent,
-  Versions,
+  ProtocolVersions,
 } from "../gossip/types.ts";
 import { PARTS_MAX } from "../gossip/digest.ts";
 import { userMap } from "../util/user-map.ts";
@@ -218,7 +218,7 @@ function writeState(writer: CompactWriter, { members, time, eventTime, events }:
 /** A flag in a row's state byte. */
 const LEAVING = 4;
 
-function writeCoordinate(writer: CompactWriter, coordinate: Coordinate | null): void {
+function writeCoordinate(writer: CompactWriter, coordinate: GossipCoordinate | null): void {
   writer.byte(coordinate === null ? 0 : 1);
   if (coordinate === null) return;
   writer.count(coordinate.Vec.length);
@@ -367,7 +367,7 @@ function readTags(reader: GossipReader): Tags {
   return tags;
 }
 
-function readVersions(reader: GossipReader): Versions {
+function readVersions(reader: GossipReader): ProtocolVersions {
   return {
     protocolMin: reader.count(),
     protocolMax: reader.count(),
@@ -401,7 +401,7 @@ function readState(reader: GossipReader): PoolState {
   return { members, time, eventTime, events };
 }
 
-function readCoordinate(reader: GossipReader): Coordinate | null {
+function readCoordinate(reader: GossipReader): GossipCoordinate | null {
   if (!reader.bool()) return null;
   const Vec: number[] = [];
   for (let left = reader.length(8, VECTOR_MAX); left > 0 && !reader.isBad; left -= 1) Vec.push(reader.float());

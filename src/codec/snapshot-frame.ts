@@ -7,7 +7,7 @@
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import { bulkSha256 } from "../util/bulk-sha256.ts";
-import type { Room } from "../util/byte-pool.ts";
+import type { Allocate } from "../util/byte-pool.ts";
 import { concat, equal } from "../util/bytes.ts";
 import { crc32c } from "../util/crc32c.ts";
 import type { Sha256 } from "../util/native-hash.ts";
@@ -38,10 +38,10 @@ export class FrameWriter {
   #count = 0;
   #started = false;
   #finished = false;
-  readonly #room: Room | undefined;
+  readonly #room: Allocate | undefined;
 
   /** @param room holds each frame. The default is new memory. */
-  constructor(room?: Room) {
+  constructor(room?: Allocate) {
     this.#room = room;
   }
 

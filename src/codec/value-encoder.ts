@@ -1,6 +1,6 @@
 // Writes the format that value.ts describes.
 import { assert, unreachable } from "../util/assert.ts";
-import { allocate, allocateForLog, type Room } from "../util/byte-pool.ts";
+import { allocate, allocateForLog, type Allocate } from "../util/byte-pool.ts";
 import { userMapPrototype } from "../util/user-map.ts";
 import { FORMAT } from "./value-format.ts";
 
@@ -52,7 +52,7 @@ export class Encoder {
   }
 
   /** A copy of what was written since the last reset. */
-  copy(room: Room = allocate): Uint8Array<ArrayBuffer> {
+  copy(room: Allocate = allocate): Uint8Array<ArrayBuffer> {
     const copy = room(this.#at);
     copy.set(this.view());
     return copy;

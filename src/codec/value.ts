@@ -56,14 +56,14 @@ export const LOG_ENTRY: DecodeOptions = { shared: true, lasting: true };
 
 /** Decodes one value. @throws OperationalError invalid-request unless the input is exactly one value. */
 export function decode(bytes: Uint8Array, options?: DecodeOptions): unknown {
-  const decoder = new Decoder(bytes, options);
+  const decoder = new ValueDecoder(bytes, options);
   const value = decoder.read();
   if (!decoder.done) throw malformed("bytes after the value");
   return value;
 }
 
 /** Reads values that were written one after another. */
-export class Decoder {
+export class ValueDecoder {
   readonly #bytes: Uint8Array;
   readonly #ordinary: boolean;
   /** Byte strings of at least this length are views. */

@@ -9,7 +9,7 @@ import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "
 import { hidden } from "../util/secrets.ts";
 import { checkDisplay, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
 import { ignoredRows } from "./settings/ignored.ts";
-import type { Fields, Form, Row } from "./settings/row.ts";
+import type { NamedRows, DebugFormat, SettingRow } from "./settings/row.ts";
 import { agentFields, configKeys } from "./schema.ts";
 import { SettingReader } from "./setting-reader.ts";
 
@@ -58,7 +58,7 @@ export function sanitise(
 /** Adds the rows that are `shown`. `values` is null for a block that is off, which shows as zeros. */
 export function showFields(
   into: Shown,
-  fields: Fields,
+  fields: NamedRows,
   values: object | null,
   reader: SettingReader,
   prefix: string = "",
@@ -72,7 +72,7 @@ export function showFields(
 }
 
 /** Keys without a field are shown as they were given. */
-function showKeys(into: Shown, rows: readonly Row[], reader: SettingReader): void {
+function showKeys(into: Shown, rows: readonly SettingRow[], reader: SettingReader): void {
   for (const { key, shown, form } of rows)
     if (key !== undefined && typeof shown === "string") put(into, shown, key.read(reader, key.path), form);
 }
@@ -80,7 +80,7 @@ function showKeys(into: Shown, rows: readonly Row[], reader: SettingReader): voi
 /** `maxStaleMs` becomes `MaxStale`. */
 const goName = (field: string): string => field.charAt(0).toUpperCase() + field.slice(1).replace(/Ms$/, "");
 
-function put(into: Shown, path: string, value: unknown, form: Form = "plain"): void {
+function put(into: Shown, path: string, value: unknown, form: DebugFormat = "plain"): void {
   const names = path.split(".");
   const name = names.pop() as string;
   const parent = names.reduce((outer, each) => (outer[each] ??= {}) as Shown, into);
@@ -89,7 +89,7 @@ function put(into: Shown, path: string, value: unknown, form: Form = "plain"): v
 
 const text = (ms: number): string => formatDuration(ms * nsPerMs);
 
-const FORMS: Record<Form, (value: never, name: string) => unknown> = {
+const FORMS: Record<DebugFormat, (value: never, name: string) => unknown> = {
   // Any text may hold a URL or JSON, whatever the name of its setting.
   plain: (value) => (typeof value === "string" || Array.isArray(value) ? hideSecrets("", value) : value),
   duration: text,

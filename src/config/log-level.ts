@@ -1,9 +1,9 @@
 // Log level names. As in Consul, case is ignored and `err` means `error`.
 
-export type LogLevel = "trace" | "debug" | "info" | "warn" | "error";
+export type ConfiguredLogLevel = "trace" | "debug" | "info" | "warn" | "error";
 
 /** Returns the named level, or null if it is unknown. */
-export function parseLogLevel(name: string): LogLevel | null {
+export function parseLogLevel(name: string): ConfiguredLogLevel | null {
   switch (name.toLowerCase()) {
     case "trace":
       return "trace";

@@ -1,7 +1,7 @@
 // The table of all settings, and the keys that it declares. DESIGN.md says how to add a setting.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
 import type { KeySpec } from "./key-spec.ts";
-import { AccessRows } from "./settings/acl-history-audit.ts";
+import { AccessControlRows } from "./settings/acl-history-audit.ts";
 import { ClusterRows } from "./settings/backup-witness-gateways.ts";
 import { DnsRows } from "./settings/dns.ts";
 import { GossipRows } from "./settings/gossip-and-join.ts";
@@ -14,7 +14,7 @@ import { NodeRows } from "./settings/node-and-ports.ts";
 import { ServerRows } from "./settings/raft-autopilot-timings.ts";
 import { ServiceRows } from "./settings/services-and-checks.ts";
 import { TlsRows } from "./settings/tls.ts";
-import { type Fields, keysOf } from "./settings/row.ts";
+import { type NamedRows, keysOf } from "./settings/row.ts";
 
 export type { KeySpec, KeyType, Support } from "./key-spec.ts";
 
@@ -30,12 +30,12 @@ export interface AgentRows
     GossipRows,
     ClusterRows,
     ServiceRows,
-    AccessRows,
+    AccessControlRows,
     TlsRows,
     MeshRows {}
 
 /** The top-level fields. Errors and warnings are reported in this order. */
-export const agentFields: Fields = [
+export const agentFields: NamedRows = [
   NodeRows,
   DnsRows,
   HttpRows,
@@ -45,7 +45,7 @@ export const agentFields: Fields = [
   GossipRows,
   ClusterRows,
   ServiceRows,
-  AccessRows,
+  AccessControlRows,
   TlsRows,
   MeshRows,
 ].flatMap((Rows) => Object.entries(new Rows()));

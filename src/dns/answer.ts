@@ -5,7 +5,7 @@ import { RCODE, type ResourceRecord } from "./record-types.ts";
 import type { Result } from "./source.ts";
 
 /** The records of one instance, node or name. A row is used whole or not at all. */
-export interface Row {
+export interface DnsRow {
   /** Rows with the same key are duplicates. Only the first is used. */
   key: string;
   /** Rows are sorted by it, and shuffled only among those of the same rank. */
@@ -17,7 +17,7 @@ export interface Row {
 
 export interface DnsAnswer {
   rcode: number;
-  rows: readonly Row[];
+  rows: readonly DnsRow[];
   /** True if rows of the same rank are shuffled. */
   shuffle: boolean;
   /** Maximum number of rows to use; 0 means no limit. */
@@ -99,7 +99,7 @@ export function varies(answer: DnsAnswer): boolean {
 export function arrange(answer: DnsAnswer, random: Random, answersMax: number): Sections {
   // An incremental Fisher-Yates shuffle, so that only the rows in use are drawn.
   const shuffle = varies(answer);
-  const rows = shuffle ? answer.rows.slice() : (answer.rows as Row[]);
+  const rows = shuffle ? answer.rows.slice() : (answer.rows as DnsRow[]);
   const first = shuffle && answer.deck !== null ? answer.deck.next(random) : -1;
   if (first !== -1) swap(rows, 0, first);
   const answers: ResourceRecord[] = [];
@@ -139,7 +139,7 @@ export function aliasCount(records: readonly ResourceRecord[]): number {
 }
 
 /** The index after the last row that has the rank of the one at `at`. */
-function endOfRank(rows: readonly Row[], at: number): number {
+function endOfRank(rows: readonly DnsRow[], at: number): number {
   const { rank } = rows[at]!;
   if (rows.at(-1)!.rank === rank) return rows.length;
   let end = at + 1;
@@ -160,7 +160,7 @@ function swap<T>(items: T[], a: number, b: number): void {
 }
 
 /** Instances on one node share an SRV target, whose addresses are added only once. */
-function isNewTarget(row: Row, targets: Set<string> | null): boolean {
+function isNewTarget(row: DnsRow, targets: Set<string> | null): boolean {
   const first = row.answers[0];
   if (targets === null || first?.type !== "SRV") return true;
   if (targets.has(first.target)) return false;
@@ -182,7 +182,7 @@ export function keep(answer: DnsAnswer): void {
 }
 
 /** True if two rows share a key or an SRV target. */
-function areAlike(rows: readonly Row[]): boolean {
+function areAlike(rows: readonly DnsRow[]): boolean {
   const keys = new Set<string>();
   const targets = new Set<string>();
   for (const { key, answers } of rows) {

@@ -4,7 +4,7 @@
 import type { Node } from "../types/records.ts";
 import { hex, utf8 } from "../util/bytes.ts";
 import { parseAddress } from "./ip-addresses.ts";
-import type { Row } from "./answer.ts";
+import type { DnsRow } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
 import { isWireName, withoutFinalDot } from "./name.ts";
 import {
@@ -22,7 +22,7 @@ const TEXT_BYTES_MAX = 255;
 const TXT_BYTES_MAX = 65_000;
 
 /** The question for which records are built. */
-export interface Asked {
+export interface RecordQuestion {
   /** The owner name of the answer records. */
   name: string;
   type: number;
@@ -111,7 +111,7 @@ export type InstanceAddress =
   | { type: "name"; name: string };
 
 /** Returns how to reach an instance, or null if it has no usable address. `wan` applies to the service address. */
-export function placeOf(instance: DnsInstance, asked: Asked, wan: boolean): InstanceAddress | null {
+export function placeOf(instance: DnsInstance, asked: RecordQuestion, wan: boolean): InstanceAddress | null {
   const { Node, Service } = instance;
   const own = serviceAddress(Service, asked.family, wan);
   const nodeWan = asked.config.translateWanAddresses && Node.Datacenter !== asked.datacenter;
@@ -141,10 +141,10 @@ function namedPlace(address: string): InstanceAddress | null {
 export function addressRow(
   instance: DnsInstance,
   place: InstanceAddress & { type: "address" },
-  asked: Asked,
+  asked: RecordQuestion,
   ttl: number,
   srv: { port: number; host: string } | null,
-): Row | null {
+): DnsRow | null {
   if (srv === null) {
     const record = addressRecord(asked.name, asked.type, place.address, ttl);
     return record && { key: hex(place.address), answers: [record], additionals: [] };
@@ -172,12 +172,12 @@ function addressTarget(
 /** Builds an SRV row. Its additional records are the target's addresses and the node's metadata. */
 export function srvRow(
   instance: DnsInstance,
-  asked: Asked,
+  asked: RecordQuestion,
   ttl: number,
   { port, host }: { port: number; host: string },
   target: string,
   glue: readonly ResourceRecord[],
-): Row {
+): DnsRow {
   const answer: SrvRecord = {
     type: "SRV",
     name: asked.name,

@@ -14,7 +14,7 @@ import { parseQuestion, type Zones, zones } from "./parse-lookup.ts";
 import { RCODE, TYPE } from "./record-types.ts";
 import { forward } from "./recursor.ts";
 import { resolve, type ResolveContext, subnetAddress } from "./resolve.ts";
-import type { Awaitable, DnsSource, Transport } from "./source.ts";
+import type { Awaitable, DnsSource, DnsTransport } from "./source.ts";
 import { drive } from "./sync-or-async.ts";
 import { HEADER_BYTES } from "./wire-reader.ts";
 import { WireWriter } from "./wire-writer.ts";
@@ -65,7 +65,7 @@ interface Query {
   name: string;
   type: number;
   class: number;
-  transport: Transport;
+  transport: DnsTransport;
   edns: { udpBytes: number; subnet: ClientSubnet | null } | null;
   /** The cache key part from `formOf`; -1 if the reply is not cacheable. */
   form: number;
@@ -111,7 +111,7 @@ export class DnsService {
    * @returns the reply, which the caller owns, or null to send nothing. The result is a promise only if the source
    * returned one or a recursor is needed.
    */
-  handle(packet: Uint8Array, transport: Transport, from = ""): Awaitable<Uint8Array | null> {
+  handle(packet: Uint8Array, transport: DnsTransport, from = ""): Awaitable<Uint8Array | null> {
     this.counters.queries += 1;
     const scan = this.#scan;
     const verdict = scan.read(packet);
@@ -133,7 +133,7 @@ export class DnsService {
     return this.#answer(this.#query(packet, transport, form), from);
   }
 
-  #query(packet: Uint8Array, transport: Transport, form: number): Query {
+  #query(packet: Uint8Array, transport: DnsTransport, form: number): Query {
     const scan = this.#scan;
     const { id, flags, type, questionEnd } = scan;
     return {
@@ -235,7 +235,7 @@ export class DnsService {
     return reply;
   }
 
-  #refuseQuestion(packet: Uint8Array, transport: Transport, rcode: number): Uint8Array {
+  #refuseQuestion(packet: Uint8Array, transport: DnsTransport, rcode: number): Uint8Array {
     this.counters.refused += 1;
     return this.#bare(this.#query(packet, transport, -1), rcode);
   }
@@ -260,7 +260,7 @@ export class DnsService {
 }
 
 /** Packs the inputs other than the question that affect a reply: transport, EDNS and UDP size. */
-function formOf(scan: QueryScan, transport: Transport): number {
+function formOf(scan: QueryScan, transport: DnsTransport): number {
   const edns = scan.edns ? 0x2_0000 | scan.udpBytes : 0;
   return transport === "tcp" ? edns | 0x1_0000 : edns;
 }

@@ -6,7 +6,7 @@ import type { DnsConfig } from "./config.ts";
 import { FLAG } from "./message.ts";
 import type { ClientSubnet } from "./scan-packet.ts";
 import { RCODE, TYPE, type OptRecord, type ResourceRecord } from "./record-types.ts";
-import type { Transport } from "./source.ts";
+import type { DnsTransport } from "./source.ts";
 import type { WireWriter } from "./wire-writer.ts";
 
 const OPTION_CLIENT_SUBNET = 8;
@@ -31,7 +31,7 @@ export interface ReplyForm {
   name: string;
   type: number;
   class: number;
-  transport: Transport;
+  transport: DnsTransport;
   /** The client's EDNS options, or null if it sent none. */
   edns: { udpBytes: number; subnet: ClientSubnet | null } | null;
   rcode: number;

@@ -5,7 +5,7 @@ import type { Question, ResourceRecord } from "./record-types.ts";
 import { HEADER_BYTES, WireReader } from "./wire-reader.ts";
 import { WireWriter } from "./wire-writer.ts";
 
-export interface Message {
+export interface DnsMessage {
   id: number;
   /** True for an answer, false for a question (the QR bit). */
   response: boolean;
@@ -28,7 +28,7 @@ export interface Message {
 export const FLAG = { QR: 0x8000, AA: 0x0400, TC: 0x0200, RD: 0x0100, RA: 0x0080, AD: 0x0020, CD: 0x0010 } as const;
 
 /** Decodes a message, or returns null if it is malformed. Trailing bytes are ignored. */
-export function decodeMessage(bytes: Uint8Array): Message | null {
+export function decodeMessage(bytes: Uint8Array): DnsMessage | null {
   if (bytes.length < HEADER_BYTES) return null;
   const reader = new WireReader(bytes);
   const id = reader.u16();
@@ -71,7 +71,7 @@ function readSection(reader: WireReader, count: number): ResourceRecord[] | null
 }
 
 /** Encodes a message, compressed by default. Names and texts must be within the wire limits (`isWireName`). */
-export function encodeMessage(message: Message, options: { compress?: boolean } = {}): Uint8Array<ArrayBuffer> {
+export function encodeMessage(message: DnsMessage, options: { compress?: boolean } = {}): Uint8Array<ArrayBuffer> {
   const writer = new WireWriter(512);
   writer.begin(options.compress ?? true);
   writer.u16(message.id);

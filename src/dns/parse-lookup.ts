@@ -13,7 +13,7 @@ export interface Zones {
 }
 
 /** Names are in lower case, so catalog searches must be case-insensitive. `datacenter` is "" if `peer` is set. */
-export type Lookup =
+export type DnsLookup =
   /** An empty `tag` means no filter. An empty `port` means the service's default port. */
   | { type: "service"; service: string; tag: string; port: string; datacenter: string; peer: string }
   /** Instances that can be reached through the mesh (`connect`), or gateways in front of the service (`ingress`). */
@@ -32,12 +32,12 @@ export type Lookup =
   | { type: "invalid" };
 
 export interface ParsedQuestion {
-  lookup: Lookup;
+  lookup: DnsLookup;
   /** The domain for names in the answer: the question's domain with its case preserved, or else the main domain. */
   domain: string;
 }
 
-const INVALID: Lookup = { type: "invalid" };
+const INVALID: DnsLookup = { type: "invalid" };
 
 /** Normalises the configured domain names. */
 export function zones(domain: string, altDomain = ""): Zones {
@@ -83,7 +83,7 @@ function zoneLabels(labels: readonly string[], { domain, altDomain }: Zones): nu
 }
 
 /** Parses a name in one of our domains. `labels` excludes the domain. */
-function parseOwn(labels: readonly string[], type: number, datacenter: string): Lookup {
+function parseOwn(labels: readonly string[], type: number, datacenter: string): DnsLookup {
   if (type === TYPE.SOA) return { type: "authority" };
   if (type === TYPE.NS) return { type: "nameservers" };
   for (let at = labels.length - 1; at >= 0; at -= 1) {
@@ -139,7 +139,7 @@ function parseLocality(suffix: readonly string[]): Locality | null {
   return locality.datacenter !== "" && locality.peer !== "" ? null : locality;
 }
 
-function parseService(parts: readonly string[], suffix: readonly string[], local: string): Lookup {
+function parseService(parts: readonly string[], suffix: readonly string[], local: string): DnsLookup {
   const locality = parseLocality(suffix);
   if (locality === null || parts.length === 0) return INVALID;
   const where = {
@@ -162,7 +162,7 @@ function parseMesh(
   parts: readonly string[],
   suffix: readonly string[],
   local: string,
-): Lookup {
+): DnsLookup {
   const locality = parseLocality(suffix);
   const service = parts.at(-1);
   if (locality === null || service === undefined) return INVALID;
@@ -170,7 +170,7 @@ function parseMesh(
 }
 
 /** Virtual addresses belong to one datacenter, so a bare label is a peer. */
-function parseVirtual(parts: readonly string[], suffix: readonly string[]): Lookup {
+function parseVirtual(parts: readonly string[], suffix: readonly string[]): DnsLookup {
   const locality = parseLocality(suffix);
   const service = parts.at(-1);
   if (locality === null || service === undefined) return INVALID;
@@ -178,7 +178,7 @@ function parseVirtual(parts: readonly string[], suffix: readonly string[]): Look
 }
 
 /** A node's name may contain dots. */
-function parseNode(parts: readonly string[], suffix: readonly string[], local: string): Lookup {
+function parseNode(parts: readonly string[], suffix: readonly string[], local: string): DnsLookup {
   const locality = parseLocality(suffix);
   if (locality === null || parts.length === 0) return INVALID;
   const datacenter = locality.peer === "" ? locality.datacenter || locality.bare || local : "";
@@ -186,7 +186,7 @@ function parseNode(parts: readonly string[], suffix: readonly string[], local: s
 }
 
 /** A prepared query's name may contain dots. In the RFC 2782 form `_name._proto`, the protocol is ignored. */
-function parseQuery(parts: readonly string[], suffix: readonly string[], local: string): Lookup {
+function parseQuery(parts: readonly string[], suffix: readonly string[], local: string): DnsLookup {
   if (parts.length === 0 || suffix.length > 1) return INVALID;
   const srvForm = parts.length >= 2 && parts[0]!.startsWith("_") && parts.at(-1)!.startsWith("_");
   const query = srvForm ? parts.slice(0, -1).join(".").slice(1) : parts.join(".");
@@ -194,7 +194,7 @@ function parseQuery(parts: readonly string[], suffix: readonly string[], local: 
 }
 
 /** The address is in the name, so the locality does not matter. */
-function parseAddr(parts: readonly string[]): Lookup {
+function parseAddr(parts: readonly string[]): DnsLookup {
   const address = parts.length === 1 ? addressFromHex(parts[0]!) : null;
   return address === null ? INVALID : { type: "addr", address };
 }

@@ -6,9 +6,9 @@ import type { Random } from "../util/random.ts";
 import { shuffled } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
 import { copyOf } from "./copy-bytes.ts";
-import { decodeMessage, encodeMessage, FLAG, type Message } from "./message.ts";
+import { decodeMessage, encodeMessage, FLAG, type DnsMessage } from "./message.ts";
 import { CLASS_IN, RCODE, type ResourceRecord } from "./record-types.ts";
-import type { DnsSource, Transport } from "./source.ts";
+import type { DnsSource, DnsTransport } from "./source.ts";
 import { HEADER_BYTES } from "./wire-reader.ts";
 
 export interface RecursorContext {
@@ -26,7 +26,7 @@ export async function forward(
   context: RecursorContext,
   packet: Uint8Array,
   questionEnd: number,
-  transport: Transport,
+  transport: DnsTransport,
 ): Promise<Uint8Array | null> {
   const { source, config } = context;
   if (source.recurse === undefined) return null;
@@ -101,7 +101,7 @@ function lower(byte: number): number {
 }
 
 /** A message that asks one question, with recursion. */
-export function question(id: number, name: string, type: number): Message {
+export function question(id: number, name: string, type: number): DnsMessage {
   return {
     id,
     response: false,

@@ -46,7 +46,7 @@ interface Entry {
 }
 
 /** The result of `find`. If it has a `slot`, the caller fills that slot with `put`. */
-export type Found = { encoded: Encoded } | { answer: DnsAnswer; slot: number };
+export type CacheLookup = { encoded: Encoded } | { answer: DnsAnswer; slot: number };
 
 export class ReplyCache {
   readonly #entries = new Map<number, Entry>();
@@ -77,7 +77,7 @@ export class ReplyCache {
    * @param form encodes the other inputs that affect the reply: transport, EDNS and size.
    * @returns a cached reply, or a fresh answer with the slot that needs a new reply, or null on a miss.
    */
-  find(packet: Uint8Array, questionEnd: number, form: number): Found | null {
+  find(packet: Uint8Array, questionEnd: number, form: number): CacheLookup | null {
     const key = hashOf(packet, questionEnd, form);
     const entry = this.#entries.get(key);
     if (entry === undefined || entry.form !== form || !isQuestion(entry.question, packet, questionEnd)) return null;

@@ -5,16 +5,16 @@ import { OperationalError } from "../types/error.ts";
 import type { HealthCheck } from "../types/records.ts";
 import type { Random } from "../util/random.ts";
 import { formatAddress, parseAddress } from "./ip-addresses.ts";
-import { aliasCount, type DnsAnswer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
+import { aliasCount, type DnsAnswer, arrange, emptyAnswer, type DnsRow, shuffled } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
 import { isWireName, withoutFinalDot } from "./name.ts";
 import type { ClientSubnet } from "./scan-packet.ts";
-import { type Lookup, parseQuestion, type ParsedQuestion, type Zones } from "./parse-lookup.ts";
+import { type DnsLookup, parseQuestion, type ParsedQuestion, type Zones } from "./parse-lookup.ts";
 import { RCODE, TYPE, type NameRecord, type ResourceRecord, type SoaRecord } from "./record-types.ts";
 import {
   addressRecord,
   addressRow,
-  type Asked,
+  type RecordQuestion,
   dotted,
   metaRecords,
   nodeName,
@@ -54,7 +54,7 @@ export interface ResolveContext {
 }
 
 /** The properties of a client that affect the answer. */
-export interface DnsClient {
+export interface DnsClientTraits {
   /** The client address used by prepared queries; "" if unknown. */
   from: string;
   edns: boolean;
@@ -71,7 +71,7 @@ export function* resolve(
   parsed: ParsedQuestion,
   name: string,
   type: number,
-  client: DnsClient,
+  client: DnsClientTraits,
 ): Steps<DnsAnswer> {
   const resolution = new Resolution(context, client, parsed.domain);
   return yield* resolution.answer(parsed.lookup, name, type, CHASE_DEPTH);
@@ -80,18 +80,18 @@ export function* resolve(
 /** The state of resolving one question, including follow-up lookups. */
 class Resolution {
   readonly #context: ResolveContext;
-  readonly #client: DnsClient;
+  readonly #client: DnsClientTraits;
   readonly #domain: string;
   /** All results used so far; null once any result is not cacheable. */
   #fresh: Result[] | null = [];
 
-  constructor(context: ResolveContext, client: DnsClient, domain: string) {
+  constructor(context: ResolveContext, client: DnsClientTraits, domain: string) {
     this.#context = context;
     this.#client = client;
     this.#domain = domain;
   }
 
-  *answer(lookup: Lookup, name: string, type: number, depth: number): Steps<DnsAnswer> {
+  *answer(lookup: DnsLookup, name: string, type: number, depth: number): Steps<DnsAnswer> {
     let answer: DnsAnswer;
     try {
       answer = yield* this.#dispatch(lookup, this.#asked(name, type), depth);
@@ -106,12 +106,12 @@ class Resolution {
     return answer;
   }
 
-  #asked(name: string, type: number): Asked {
+  #asked(name: string, type: number): RecordQuestion {
     const { config, datacenter } = this.#context;
     return { name, type, family: familyOf(type), domain: this.#domain, datacenter, config };
   }
 
-  #dispatch(lookup: Lookup, asked: Asked, depth: number): Steps<DnsAnswer> {
+  #dispatch(lookup: DnsLookup, asked: RecordQuestion, depth: number): Steps<DnsAnswer> {
     switch (lookup.type) {
       case "service":
         return this.#service({ ...lookup, kind: "service" }, lookup.port, asked, depth);
@@ -154,13 +154,18 @@ class Resolution {
     return healthy(this.#noted(yield* wait(found)).instances, passingOnly);
   }
 
-  *#service(lookup: Omit<InstancesLookup, "passingOnly">, port: string, asked: Asked, depth: number): Steps<DnsAnswer> {
+  *#service(
+    lookup: Omit<InstancesLookup, "passingOnly">,
+    port: string,
+    asked: RecordQuestion,
+    depth: number,
+  ): Steps<DnsAnswer> {
     const instances = yield* this.#instances(lookup);
     const ttl = serviceTtlSeconds(asked.config, lookup.service);
     return yield* this.#instanceAnswer(instances, lookup.datacenter, port, asked, ttl, null, depth);
   }
 
-  *#preparedQuery(lookup: Lookup & { type: "query" }, asked: Asked, depth: number): Steps<DnsAnswer> {
+  *#preparedQuery(lookup: DnsLookup & { type: "query" }, asked: RecordQuestion, depth: number): Steps<DnsAnswer> {
     const { datacenter } = lookup;
     const found = this.#context.source.preparedQuery(lookup.query, { datacenter, from: this.#client.from });
     const result = yield* wait(found);
@@ -179,7 +184,7 @@ class Resolution {
     instances: readonly DnsInstance[],
     datacenter: string,
     port: string,
-    asked: Asked,
+    asked: RecordQuestion,
     ttl: number,
     ranks: Ranks,
     depth: number,
@@ -201,12 +206,12 @@ class Resolution {
   *#addressRows(
     instances: readonly DnsInstance[],
     wan: boolean,
-    asked: Asked,
+    asked: RecordQuestion,
     ttl: number,
     ranks: Ranks,
     depth: number,
-  ): Steps<Row[]> {
-    const rows: Row[] = [];
+  ): Steps<DnsRow[]> {
+    const rows: DnsRow[] = [];
     const names = new Set<string>();
     let namesRank: number | undefined;
     for (const [at, instance] of instances.entries()) {
@@ -232,12 +237,12 @@ class Resolution {
     instances: readonly DnsInstance[],
     port: string,
     wan: boolean,
-    asked: Asked,
+    asked: RecordQuestion,
     ttl: number,
     ranks: Ranks,
     depth: number,
-  ): Steps<Row[] | null> {
-    const rows: Row[] = [];
+  ): Steps<DnsRow[] | null> {
+    const rows: DnsRow[] = [];
     const named: { at: number; srv: { port: number; host: string }; name: string }[] = [];
     let ports = 0;
     for (const [at, instance] of instances.entries()) {
@@ -269,7 +274,7 @@ class Resolution {
     return kept.map((record) => ({ ...record, ttl }));
   }
 
-  *#node(lookup: Lookup & { type: "node" }, asked: Asked, depth: number): Steps<DnsAnswer> {
+  *#node(lookup: DnsLookup & { type: "node" }, asked: RecordQuestion, depth: number): Steps<DnsAnswer> {
     const { type, config } = asked;
     const answer = emptyAnswer();
     if (type !== TYPE.A && type !== TYPE.AAAA && type !== TYPE.ANY && type !== TYPE.TXT) return answer;
@@ -298,14 +303,14 @@ class Resolution {
     return answer;
   }
 
-  *#virtual(service: string, peer: string, asked: Asked): Steps<DnsAnswer> {
+  *#virtual(service: string, peer: string, asked: RecordQuestion): Steps<DnsAnswer> {
     const result = this.#noted(yield* wait(this.#context.source.virtualAddress(service, peer)));
     const address = result.address === "" ? null : parseAddress(result.address);
     return address === null ? emptyAnswer() : this.#literal(address, asked);
   }
 
   /** Answers with one address. If the question is for another type, the address goes in the additional section. */
-  #literal(address: Uint8Array, asked: Asked): DnsAnswer {
+  #literal(address: Uint8Array, asked: RecordQuestion): DnsAnswer {
     const answer = emptyAnswer();
     const { name, config } = asked;
     const record = addressRecord(name, TYPE.ANY, address, config.nodeTtlSeconds)!;
@@ -316,7 +321,7 @@ class Resolution {
   }
 
   /** Finds the node, or else the service, that has this address. The target is always under the main domain. */
-  *#reverse(address: string | null, asked: Asked): Steps<DnsAnswer> {
+  *#reverse(address: string | null, asked: RecordQuestion): Steps<DnsAnswer> {
     const answer = emptyAnswer();
     const target = address === null ? "" : yield* this.#reverseTarget(address);
     if (target === "" || !isWireName(target)) answer.rcode = RCODE.NXDOMAIN;
@@ -436,4 +441,4 @@ function healthy(instances: readonly DnsInstance[], onlyPassing: boolean): reado
 
 type Ranks = PreparedQueryResult["ranks"];
 
-const ranked = (row: Row, rank: number | undefined): Row => (rank === undefined ? row : { ...row, rank });
+const ranked = (row: DnsRow, rank: number | undefined): DnsRow => (rank === undefined ? row : { ...row, rank });

@@ -7,7 +7,7 @@ import type { HealthCheck, Node, NodeService } from "../types/records.ts";
 /** A value or a promise of one. */
 export type Awaitable<T> = T | Promise<T>;
 
-export type Transport = "udp" | "tcp";
+export type DnsTransport = "udp" | "tcp";
 
 /** A service instance, as returned by /v1/health/service. `PeerName` is set if it was imported from a peer. */
 export interface DnsInstance {
@@ -82,5 +82,5 @@ export interface DnsSource {
    * Sends a packet to a recursor (`address:port`) and returns the reply with the same id. Rejects on timeout. Absent on
    * runtimes without sockets, where every recursor counts as failed.
    */
-  recurse?(packet: Uint8Array, transport: Transport, recursor: string, timeoutMs: number): Promise<Uint8Array>;
+  recurse?(packet: Uint8Array, transport: DnsTransport, recursor: string, timeoutMs: number): Promise<Uint8Array>;
 }

@@ -9,7 +9,7 @@ import {
   forShell,
   RESTART,
   some,
-  type Verdict,
+  type CheckVerdict,
   WRANGLER_ENV,
 } from "./finding.ts";
 import { notLoaded } from "./memory-checks.ts";
@@ -26,12 +26,12 @@ const MACHINE_FULL = 0.7;
 const CRITICALLY_FULL = 0.95;
 const MIB = 1024 * 1024;
 
-const notTold = (what: string): Verdict => [new Unknown(`This runtime does not report ${what}`)];
+const notTold = (what: string): CheckVerdict => [new Unknown(`This runtime does not report ${what}`)];
 const partOf = ({ Used, Limit }: Fill): number => (Limit > 0 ? Used / Limit : 0);
 const percent = (part: number): string => `${Math.floor(part * 100)}%`;
 
 /** Ports that anybody on the network can use. */
-export function ports({ Exposure }: AgentFacts): Verdict {
+export function ports({ Exposure }: AgentFacts): CheckVerdict {
   if (Exposure === null) return [new Unknown("A Worker has no ports: its own settings decide who may call it")];
   const open = describeExposure(Exposure);
   if (open === null) return [];
@@ -40,7 +40,7 @@ export function ports({ Exposure }: AgentFacts): Verdict {
 }
 
 /** Settings that seem to protect, but do not. Null if the agent names none. */
-export function idleSettings({ IdleSettings }: AgentFacts): Verdict | null {
+export function idleSettings({ IdleSettings }: AgentFacts): CheckVerdict | null {
   const Remedy = "Change the agent's configuration as it says, or remove the setting. Then restart the agent.";
   return (
     IdleSettings?.map((text) => ({ Severity: "warning", Problem: `${text}.`, Remedy, Commands: [RESTART] })) ?? null
@@ -48,7 +48,7 @@ export function idleSettings({ IdleSettings }: AgentFacts): Verdict | null {
 }
 
 /** A Worker's secrets. Null for any other agent. */
-export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
+export function workerSecrets({ WeakSecrets }: AgentFacts): CheckVerdict | null {
   const finding = (name: string): Finding => ({
     Severity: "critical",
     Problem: `The Worker's secret ${name} is short or repetitive, so anybody could guess it.`,
@@ -58,7 +58,7 @@ export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
   return WeakSecrets?.map(finding) ?? null;
 }
 
-function token(kind: "agent" | "dns", state: TokenState, harm: string, agent: AgentFacts): Verdict {
+function token(kind: "agent" | "dns", state: TokenState, harm: string, agent: AgentFacts): CheckVerdict {
   // A Worker has no files.
   const isKept = agent.KeepsTokens || agent.Exposure === null;
   const name = kind === "dns" ? "DNS token" : "agent token";
@@ -80,14 +80,15 @@ function token(kind: "agent" | "dns", state: TokenState, harm: string, agent: Ag
 }
 
 /** The token with which the agent writes its node. */
-export const agentToken = (agent: AgentFacts): Verdict =>
+export const agentToken = (agent: AgentFacts): CheckVerdict =>
   token("agent", agent.Tokens.Agent, "the agent cannot update its node in the catalog", agent);
 
 /** The token with which the agent answers DNS questions. */
-export const dnsToken = (agent: AgentFacts): Verdict => token("dns", agent.Tokens.DNS, "DNS finds no services", agent);
+export const dnsToken = (agent: AgentFacts): CheckVerdict =>
+  token("dns", agent.Tokens.DNS, "DNS finds no services", agent);
 
 /** Services and checks whose changes do not reach the catalog. */
-export function registrations({ Unsynced = [], NotLoaded, Node, Exposure }: AgentFacts): Verdict {
+export function registrations({ Unsynced = [], NotLoaded, Node, Exposure }: AgentFacts): CheckVerdict {
   if (NotLoaded === true) return [notLoaded(Node)];
   const [first] = Unsynced;
   if (first === undefined) return [];
@@ -108,7 +109,7 @@ export function registrations({ Unsynced = [], NotLoaded, Node, Exposure }: Agen
 }
 
 /** Certificates and CAs that expire soon. */
-export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter, Domain }: AgentFacts): Verdict {
+export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter, Domain }: AgentFacts): CheckVerdict {
   const domain = Domain === "consul" ? "" : ` -domain=${forShell(Domain)}`;
   const issue = `proconsul tls cert create ${Server ? "-server" : "-client"} -dc=${forShell(Datacenter)}${domain}`;
   return Certificates.flatMap(({ Kind, File, ExpiresMs }): Finding[] => {
@@ -139,7 +140,7 @@ export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter
 }
 
 /** What the last lock-out has left to do. */
-export function lockOut({ LockOut }: AgentFacts): Verdict {
+export function lockOut({ LockOut }: AgentFacts): CheckVerdict {
   if (LockOut === undefined) return [];
   const { Finished, Datacenter, Nodes, ReplacesAuthority, OutdatedFile, OpenTokens } = LockOut;
   const node = forShell(Nodes.at(-1) ?? "");
@@ -172,7 +173,7 @@ export function lockOut({ LockOut }: AgentFacts): Verdict {
 }
 
 /** The limit on open files. */
-export function openFiles({ OpenFilesMax }: AgentFacts): Verdict {
+export function openFiles({ OpenFilesMax }: AgentFacts): CheckVerdict {
   if (OpenFilesMax === null) return notTold("its limit on open files");
   if (OpenFilesMax >= OPEN_FILES_MIN) return [];
   return [
@@ -187,7 +188,7 @@ export function openFiles({ OpenFilesMax }: AgentFacts): Verdict {
 }
 
 /** The file system of the data directory. */
-export function disk({ Disk, DataDir, Exposure }: AgentFacts): Verdict {
+export function disk({ Disk, DataDir, Exposure }: AgentFacts): CheckVerdict {
   // A Worker has no directory, but it does store data.
   if (DataDir === "" && Exposure !== null) return [];
   if (Disk === null) return notTold("the use of its disk");
@@ -207,13 +208,13 @@ export function disk({ Disk, DataDir, Exposure }: AgentFacts): Verdict {
 }
 
 /** The JavaScript heap, and the whole process, which also holds the values of keys. */
-export function heap({ Heap, Resident, Server }: AgentFacts): Verdict {
+export function heap({ Heap, Resident, Server }: AgentFacts): CheckVerdict {
   if (Resident === undefined) return fullHeap(Heap);
   // Bun reports the process as its heap.
   return [...fullMachine(Resident, Server), ...(Heap?.Limit === Resident.Limit ? [] : fullHeap(Heap))];
 }
 
-function fullMachine(resident: Fill, isServer: boolean): Verdict {
+function fullMachine(resident: Fill, isServer: boolean): CheckVerdict {
   const part = partOf(resident);
   if (part < MACHINE_FULL) return [];
   const limit = Math.round(resident.Limit / MIB);
@@ -231,7 +232,7 @@ function fullMachine(resident: Fill, isServer: boolean): Verdict {
   ];
 }
 
-function fullHeap(Heap: Fill | null): Verdict {
+function fullHeap(Heap: Fill | null): CheckVerdict {
   if (Heap === null) return notTold("the limit of its heap");
   const part = partOf(Heap);
   if (part < HEAP_FULL) return [];

@@ -1,9 +1,9 @@
 // The check that alerts survive a change of the leader, which sends them with its own settings.
 import { type Facts, Unknown } from "./facts.ts";
-import { some, type Verdict } from "./finding.ts";
+import { some, type CheckVerdict } from "./finding.ts";
 
 /** Null if no server is known to have a receiver. */
-export function alerts({ agent }: Facts): Verdict | null {
+export function alerts({ agent }: Facts): CheckVerdict | null {
   const { Servers = [] } = agent instanceof Unknown ? {} : agent;
   const known = Servers.flatMap(({ Settings, ...server }) => {
     if (Settings === null) return [];

@@ -1,7 +1,7 @@
 // The check of continuous backups.
 import { type BackupStatus, NO_KEY } from "../types/backup.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
-import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict, WRANGLER_ENV } from "./finding.ts";
+import { DAY_MS, type Finding, forShell, RESTART, some, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
 
 const PROOF_AGE_MS = 2 * DAY_MS;
 const KEYGEN = "(umask 077; set -C; proconsul keygen > backup.key)";
@@ -10,7 +10,7 @@ const WHERE = "on a machine that has access to the storage";
 type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> & Partial<AgentFacts>;
 
 /** Whether there is a backup that is known to restore. */
-export const backups = ({ agent, backup }: Facts): Verdict =>
+export const backups = ({ agent, backup }: Facts): CheckVerdict =>
   backup instanceof Unknown ? [backup] : backupFindings(backup, agent instanceof Unknown ? null : agent);
 
 /** The same for a known state. The page's view of backups takes its remedies from here. */

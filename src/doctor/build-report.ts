@@ -17,7 +17,7 @@ import { alerts } from "./alerts-check.ts";
 import { backups } from "./backup-check.ts";
 import { clocks, failureTolerance, formatVersion, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
-import type { Finding, Verdict } from "./finding.ts";
+import type { Finding, CheckVerdict } from "./finding.ts";
 import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { history } from "./history-check.ts";
 import { lostLogs } from "./lost-log.ts";
@@ -37,7 +37,7 @@ import { speed } from "./speed-check.ts";
 import { strayServers } from "./stray-servers.ts";
 
 /** The output of `doctor -format=json`. */
-export interface Report {
+export interface DoctorReport {
   /** The worst first. */
   readonly Findings: (Finding & { Check: string })[];
   /** `Code` is the full code of the error behind the reason, if there is one. */
@@ -48,10 +48,10 @@ export interface Report {
 }
 
 /** Null if the check is not for this kind of agent. */
-type Check = (facts: Facts) => Verdict | null;
+type Check = (facts: Facts) => CheckVerdict | null;
 
 const ofAgent =
-  (check: (agent: AgentFacts) => Verdict): Check =>
+  (check: (agent: AgentFacts) => CheckVerdict): Check =>
   ({ agent }) =>
     agent instanceof Unknown ? [agent] : check(agent);
 
@@ -98,8 +98,8 @@ const NAMED_CHECKS = ["agent-token", "dns-token", "registrations", "backup", "re
 const FOLDED = "The finding above must be fixed first";
 
 /** Runs every check. */
-export function judge(facts: Facts): Report {
-  const report: Report = { Findings: [], Unchecked: [], Passed: [] };
+export function judge(facts: Facts): DoctorReport {
+  const report: DoctorReport = { Findings: [], Unchecked: [], Passed: [] };
   const { agent } = facts;
   // A stray server has no leader for that reason alone.
   const isStray = !(agent instanceof Unknown) && agent.Strays?.some(({ Name }) => Name === agent.Node) === true;

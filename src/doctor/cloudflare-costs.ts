@@ -70,7 +70,7 @@ export const eachQuota = (amount: (quota: keyof Used) => number): Used => ({
 });
 
 /** Where a datacenter's use is heading. */
-export interface Forecast {
+export interface UsageForecast {
   readonly today: Used;
   readonly storedBytes: number;
   /** At the pace of yesterday and today. */
@@ -88,7 +88,7 @@ const PACE_MS_MIN = 6 * HOUR_MS;
 const PAID_SHARE = 1.2;
 
 /** Makes a forecast from an object's counts. */
-export function forecast({ Days, TimeMs, SinceMs, WritesRefused }: QuotaReport): Forecast {
+export function forecast({ Days, TimeMs, SinceMs, WritesRefused }: QuotaReport): UsageForecast {
   const midnightMs = TimeMs - (TimeMs % DAY_MS);
   const atPace = (daysBack: number, forMs: number): Used => {
     const fromMs = midnightMs - daysBack * DAY_MS;

@@ -2,7 +2,7 @@
 import type { FormatHoldUp } from "../types/format-hold-up.ts";
 import { means } from "../types/error-phrases.ts";
 import { type Facts, type GroupFacts, type ServerClock, Unknown } from "./facts.ts";
-import { type Finding, forShell, RESTART, SET_CLOCK, some, type Verdict } from "./finding.ts";
+import { type Finding, forShell, RESTART, SET_CLOCK, some, type CheckVerdict } from "./finding.ts";
 import { isExplainedBySpeed } from "./speed-check.ts";
 
 const SKEW_MS = 2000;
@@ -13,7 +13,7 @@ const SERVERS_MIN = 3;
 type Voters = GroupFacts["Servers"];
 
 /** A witness is among the voters. */
-function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: number) => Verdict): Verdict {
+function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: number) => CheckVerdict): CheckVerdict {
   if (!(agent instanceof Unknown) && agent.OnWorkers)
     return [new Unknown("Cloudflare replicates the storage of a datacenter on Workers", "unsupported/not-applicable")];
   if (group instanceof Unknown) return [group];
@@ -58,7 +58,7 @@ const answers = ({ agent }: Facts, name: string): boolean =>
   (agent.Reach?.Servers ?? []).some(({ Name, Ports }) => Name === name && Ports.every(({ Fault }) => Fault === ""));
 
 /** Whether the datacenter survives the loss of a server. */
-export const failureTolerance = (facts: Facts): Verdict =>
+export const failureTolerance = (facts: Facts): CheckVerdict =>
   ofVoters(facts, (voters, tolerance) => {
     if (tolerance > 0) return [];
     const sick = voters.filter(({ Healthy }) => !Healthy).map(({ Name, Address }) => Name || Address);
@@ -90,7 +90,7 @@ export const failureTolerance = (facts: Facts): Verdict =>
   });
 
 /** An even number of voters. */
-export const serverCount = (facts: Facts): Verdict =>
+export const serverCount = (facts: Facts): CheckVerdict =>
   ofVoters(facts, (voters) => {
     if (voters.length % 2 === 1) return [];
     const Problem = `${voters.length} servers vote, and they survive no more failures than ${voters.length - 1} would.`;
@@ -98,7 +98,7 @@ export const serverCount = (facts: Facts): Verdict =>
   });
 
 /** The servers' clocks against each other. */
-export function clocks({ agent, group }: Facts): Verdict {
+export function clocks({ agent, group }: Facts): CheckVerdict {
   if (agent instanceof Unknown) return [agent];
   // A client agent is refused for its clock like a server.
   const own: ServerClock = { Node: agent.Node, OffsetMs: 0, RoundTripMs: 0, Error: "" };
@@ -138,7 +138,7 @@ export function clocks({ agent, group }: Facts): Verdict {
 }
 
 /** Whether all live agents run one version. */
-export function versions({ members }: Facts): Verdict {
+export function versions({ members }: Facts): CheckVerdict {
   if (members instanceof Unknown) return [members];
   const { alive, isPartial } = members;
   const builds = [...new Set(alive.map(({ build }) => build))].sort();
@@ -172,7 +172,7 @@ function wordsFor({ Witness, Cause }: FormatHoldUp): [why: string, remedy: strin
 }
 
 /** Who keeps the datacenter from the newest format version. Null if nobody does. */
-export function formatVersion({ agent }: Facts): Verdict | null {
+export function formatVersion({ agent }: Facts): CheckVerdict | null {
   const holdUps = agent instanceof Unknown ? [] : (agent.FormatHoldUps ?? []);
   if (holdUps.length === 0) return null;
   return holdUps.map((each) => {

@@ -42,7 +42,7 @@ export interface SharedSettings {
 }
 
 /** What a server said of them. */
-export interface ServerSettings {
+export interface ReportedServerSettings {
   Node: string;
   ReadReplica: boolean;
   /** Null if the server did not say. */
@@ -54,7 +54,7 @@ export interface ServerSettings {
 }
 
 /** What may make an agent slow, as it has measured that itself. */
-export interface Pace {
+export interface MeasuredPace {
   /** Set if it has lately had no room for an idempotency key. */
   FullKeys?: FullKeys & { AgoMs: number };
   Links: LinkFigures[];
@@ -70,7 +70,7 @@ export interface Pace {
 export interface AgentPace {
   Node: string;
   /** Null if the agent did not say. */
-  Pace: Pace | null;
+  Pace: MeasuredPace | null;
   /** Why not, or "". */
   Error: string;
   /** The error's full code. */
@@ -108,7 +108,7 @@ export interface ServerProbe {
 }
 
 /** What an agent finds when it tries its servers. */
-export interface Reach {
+export interface ServerReachability {
   /** Whether it knows a leader. Null on a client agent. */
   Leader: boolean | null;
   /** How many servers of its group vote. 0 if it has no group. */
@@ -214,11 +214,11 @@ export interface AgentFacts {
   /** Absent before the first lock-out. */
   LockOut?: LockOutFacts;
   Clocks: ServerClock[];
-  Servers: ServerSettings[];
+  Servers: ReportedServerSettings[];
   /** The agent itself, and the servers that it believes to be alive. */
   Paces: AgentPace[];
   /** Absent without gossip. */
-  Reach?: Reach;
+  Reach?: ServerReachability;
   Strays?: StrayServer[];
   /** Empty at the newest format version. Absent if the leader could not be asked. */
   FormatHoldUps?: FormatHoldUp[];

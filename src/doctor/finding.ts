@@ -17,7 +17,7 @@ export interface Finding {
 }
 
 /** An empty list is a pass. */
-export type Verdict = readonly (Finding | Unknown)[];
+export type CheckVerdict = readonly (Finding | Unknown)[];
 
 /** A day. */
 export const DAY_MS: number = 24 * 3_600_000;

@@ -1,6 +1,6 @@
 // The check that servers have their history, and that large values do not crowd it.
 import type { AgentFacts } from "./facts.ts";
-import { type Finding, RESTART, some, type Verdict } from "./finding.ts";
+import { type Finding, RESTART, some, type CheckVerdict } from "./finding.ts";
 
 function nameOf(folder: string | null): string {
   if (folder === null) return "a folder that this token may not list (see the server's log)";
@@ -8,7 +8,7 @@ function nameOf(folder: string | null): string {
 }
 
 /** Null unless the journal has dropped such values lately. */
-export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdict | null {
+export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): CheckVerdict | null {
   if (CrowdedFolders === undefined) return null;
   const then = OnWorkers ? "Deploy the Worker again." : "Do so on all servers, and restart them one at a time.";
   return [
@@ -22,7 +22,7 @@ export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdi
 }
 
 /** Null unless something is wrong. */
-export function history(agent: AgentFacts): Verdict | null {
+export function history(agent: AgentFacts): CheckVerdict | null {
   const missing = agent.Paces.flatMap(({ Node, Pace }): Finding[] => {
     if (Pace?.MissingHistory === undefined) return [];
     const { Index, Error } = Pace.MissingHistory;

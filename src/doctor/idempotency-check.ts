@@ -1,10 +1,10 @@
 // Whether a leader has lately had no room for idempotency keys.
 import { fullKeysText, SEND_FEWER_KEYS } from "../types/full-keys.ts";
 import type { AgentFacts } from "./facts.ts";
-import type { Verdict } from "./finding.ts";
+import type { CheckVerdict } from "./finding.ts";
 
 /** Null if no server says so. */
-export function idempotencyKeys({ Paces }: AgentFacts): Verdict | null {
+export function idempotencyKeys({ Paces }: AgentFacts): CheckVerdict | null {
   const [full] = Paces.flatMap(({ Pace }) => Pace?.FullKeys ?? []).toSorted((a, b) => a.AgoMs - b.AgoMs);
   if (full === undefined) return null;
   return [

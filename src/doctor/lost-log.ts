@@ -2,7 +2,7 @@
 import { LOST_ENTRIES } from "../types/health-reasons.ts";
 import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
-import { type Finding, forShell, RESTART, type Verdict } from "./finding.ts";
+import { type Finding, forShell, RESTART, type CheckVerdict } from "./finding.ts";
 
 const REMEDY = "Let it join as a new server. It then copies the data from the leader of the others.";
 const IF_SET = ", if its settings or flags have one";
@@ -27,7 +27,7 @@ export function ownLostLog({ Node, DataDir, LostLog, LostEntries }: AgentFacts):
 }
 
 /** The findings for other servers. Null if there are none. */
-export function lostLogs(facts: Facts): Verdict | null {
+export function lostLogs(facts: Facts): CheckVerdict | null {
   const findings = namedByLeader(facts).map((name): Finding => ({
     Severity: "critical",
     Problem: lostEntries(name),

@@ -1,7 +1,7 @@
 // Judges the memory of a datacenter that cannot measure its heap, and accounts for it instead.
 import { HELD_WARNING, type HeldMemory, heldText, MAKE_ROOM } from "../types/held-memory.ts";
 import type { AgentFacts } from "./facts.ts";
-import type { Finding, Verdict } from "./finding.ts";
+import type { Finding, CheckVerdict } from "./finding.ts";
 
 /** From here on, an ordinary registration may not fit. */
 const FULL = 0.98;
@@ -59,7 +59,7 @@ export const notLoaded = (node: string): Finding => ({
 });
 
 /** Null on a platform without a budget. */
-export function heldMemory({ Held, Node }: AgentFacts): Verdict | null {
+export function heldMemory({ Held, Node }: AgentFacts): CheckVerdict | null {
   if (Held === undefined) return null;
   const part = Held.Used / Held.Limit;
   if (part < HELD_WARNING) return [];

@@ -1,7 +1,7 @@
 // The check of config entries and proxies that sidecars do not obey as written.
 import type { XdsUnobeyed } from "../types/xds.ts";
 import { type Facts, Unknown } from "./facts.ts";
-import { type Finding, forShell, type Verdict } from "./finding.ts";
+import { type Finding, forShell, type CheckVerdict } from "./finding.ts";
 
 const FINDINGS_MAX = 10;
 
@@ -30,7 +30,7 @@ function findingOf(row: XdsUnobeyed): Finding {
 }
 
 /** One finding for each of the first that the token may read, and one for the rest. */
-export function meshRules({ mesh = new Unknown("Not asked") }: Facts): Verdict {
+export function meshRules({ mesh = new Unknown("Not asked") }: Facts): CheckVerdict {
   if (mesh instanceof Unknown) return [mesh];
   const rows = [...mesh.Entries, ...mesh.Proxies];
   const shown = rows.filter(({ Name }) => Name !== "").slice(0, FINDINGS_MAX);

@@ -1,9 +1,9 @@
 // The check of client agents that are alive, but announce that they cannot do their work.
 import { type Facts, Unknown } from "./facts.ts";
-import { some, type Verdict } from "./finding.ts";
+import { some, type CheckVerdict } from "./finding.ts";
 
 /** Null unless another agent does. The agent that is asked has findings of its own, with the remedy. */
-export function otherAgents({ agent, members }: Facts): Verdict | null {
+export function otherAgents({ agent, members }: Facts): CheckVerdict | null {
   if (agent instanceof Unknown || members instanceof Unknown) return null;
   const names = (members.troubled ?? []).filter((name) => name !== agent.Node);
   if (names.length === 0) return null;

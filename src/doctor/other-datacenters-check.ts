@@ -1,14 +1,14 @@
 // The check of the links to other datacenters.
 import type { BrokenLink } from "../types/broken-link.ts";
 import { type AgentFacts, type Facts, type LostDatacenter, Unknown } from "./facts.ts";
-import { configFile, type Finding, forShell, type Verdict } from "./finding.ts";
+import { configFile, type Finding, forShell, type CheckVerdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 import { isTokenRefused, linkProblem, linkRemedy } from "./link-words.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
 import { uninvitedWorker, workerFindings } from "./worker-findings.ts";
 
 /** Null unless one fails. Also null on a server that is cut off or renamed, because that is then the cause. */
-export function otherDatacenters(facts: Facts): Verdict | null {
+export function otherDatacenters(facts: Facts): CheckVerdict | null {
   const { agent } = facts;
   if (agent instanceof Unknown || isLeaderless(facts) || renamedDatacenter(agent) !== null) return null;
   const { LostDatacenters: lost = [], BrokenLinks: broken = [], Workers = [] } = agent;

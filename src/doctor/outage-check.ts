@@ -1,13 +1,13 @@
 // The check for open alerts about an outage. The datacenter itself may be sound, but then all is not well.
 import { type Facts, Unknown } from "./facts.ts";
-import { type Finding, forShell, some, type Verdict } from "./finding.ts";
+import { type Finding, forShell, some, type CheckVerdict } from "./finding.ts";
 
 const FINDINGS_MAX = 10;
 const LIST = "proconsul alerts list";
 const ENDS = "The alert closes once the problem has been over for clear_after.";
 
 /** Null if alerts are off, and none is left open. */
-export function outages({ alerts }: Facts): Verdict | null {
+export function outages({ alerts }: Facts): CheckVerdict | null {
   if (alerts === undefined) return null;
   if (alerts instanceof Unknown) return [alerts];
   const { State, Reason, Alerts, Partial } = alerts;

@@ -1,9 +1,9 @@
 // Whether the agent that was asked has shed requests lately.
 import type { AgentFacts } from "./facts.ts";
-import type { Verdict } from "./finding.ts";
+import type { CheckVerdict } from "./finding.ts";
 
 /** Null if it has shed none. */
-export function overload({ Shed }: AgentFacts): Verdict | null {
+export function overload({ Shed }: AgentFacts): CheckVerdict | null {
   if (Shed === undefined) return null;
   const { DNS, Abandoned, Memory, AgoMs } = Shed;
   const kinds = [

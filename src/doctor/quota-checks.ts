@@ -2,7 +2,7 @@
 import type { QuotaReport, Used } from "../types/usage.ts";
 import { forecast, FREE_CAPS, FREE_STORED_BYTES, QUOTA_NAMES, QUOTAS } from "./cloudflare-costs.ts";
 import { type Facts, Unknown } from "./facts.ts";
-import type { Finding, Verdict } from "./finding.ts";
+import type { Finding, CheckVerdict } from "./finding.ts";
 
 /** The counts are estimates, and the account's other objects count too. */
 const WARNING_SHARE = 0.8;
@@ -51,7 +51,7 @@ export function quotaFindings(usage: QuotaReport): Finding[] {
 }
 
 /** Whether the free plan is enough. */
-export const quotas = ({ usage }: Facts): Verdict | null =>
+export const quotas = ({ usage }: Facts): CheckVerdict | null =>
   usage === undefined ? null : usage instanceof Unknown ? [usage] : quotaFindings(usage);
 
 /** Today's use and the month's bill, in words. */

@@ -1,10 +1,10 @@
 // The check of read replicas. They have no vote, so the checks of the group do not miss them.
 import { type Facts, Unknown } from "./facts.ts";
-import { forShell, RESTART, some, type Verdict } from "./finding.ts";
+import { forShell, RESTART, some, type CheckVerdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 
 /** Null unless one has failed. To an agent that is cut off, all seem so. */
-export function readReplicas(facts: Facts): Verdict | null {
+export function readReplicas(facts: Facts): CheckVerdict | null {
   const { failedReadReplicas: failed = [] } = facts.members instanceof Unknown ? {} : facts.members;
   const [first] = failed;
   if (first === undefined || isLeaderless(facts)) return null;

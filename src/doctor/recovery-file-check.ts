@@ -1,9 +1,9 @@
 // The check that a datacenter from `init` could be rebuilt.
 import { type RecoveryFileFacts, Unknown } from "./facts.ts";
-import { RESTART, type Verdict } from "./finding.ts";
+import { RESTART, type CheckVerdict } from "./finding.ts";
 
 /** Null unless `init` set the agent up. */
-export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): Verdict | null {
+export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): CheckVerdict | null {
   if (facts === undefined) return null;
   if (facts instanceof Unknown) return [facts];
   if (facts.SavedMs !== null && facts.Changed.length === 0) return [];

@@ -1,7 +1,7 @@
 // The check of routes, splits and failovers that lead to no healthy instance.
 import type { RouteProblem } from "../types/route-health.ts";
 import { type Facts, Unknown } from "./facts.ts";
-import { type Finding, some, type Verdict } from "./finding.ts";
+import { type Finding, some, type CheckVerdict } from "./finding.ts";
 
 const FINDINGS_MAX = 10;
 const UNCHECKED_MAX = 3;
@@ -11,7 +11,7 @@ const severityOf = (problems: readonly RouteProblem[]): Finding["Severity"] =>
 const textOf = ({ Service, Cause, Effect }: RouteProblem): string => `${Service} ${Cause}. ${Effect}`.trim();
 
 /** One finding for each of the first causes, and one for the rest. */
-export function routes({ routes: health = new Unknown("Not asked") }: Facts): Verdict {
+export function routes({ routes: health = new Unknown("Not asked") }: Facts): CheckVerdict {
   if (health instanceof Unknown) return [health];
   const { Problems, More, Partial } = health;
   const off = Problems.filter(({ State }) => State === "off");

@@ -1,9 +1,9 @@
 // The check that an agent which returns empty would join again with its secret.
 import { type RecoveryFileFacts, Unknown } from "./facts.ts";
-import { type Finding, some, type Verdict } from "./finding.ts";
+import { type Finding, some, type CheckVerdict } from "./finding.ts";
 
 /** Null unless an agent was started with a secret. */
-export function secrets(facts: RecoveryFileFacts | Unknown | undefined): Verdict | null {
+export function secrets(facts: RecoveryFileFacts | Unknown | undefined): CheckVerdict | null {
   if (facts instanceof Unknown || facts?.Secrets === undefined) return null;
   const { Outdated, ExpectTooFew, Servers } = facts.Secrets;
   const findings: Finding[] = [];

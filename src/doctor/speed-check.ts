@@ -8,8 +8,8 @@ import {
   slowLinkEffect,
   slowLinkText,
 } from "../types/link-figures.ts";
-import { type AgentFacts, type Pace, Unknown } from "./facts.ts";
-import type { Finding, Verdict } from "./finding.ts";
+import { type AgentFacts, type MeasuredPace, Unknown } from "./facts.ts";
+import type { Finding, CheckVerdict } from "./finding.ts";
 
 const STARVED_SHARE = 0.25;
 const SLOW_WRITE_MS = 100;
@@ -18,16 +18,16 @@ const WRITES_MIN = 4;
 const STUCK_MS = 2000;
 const LINKS_MAX = 8;
 
-type Measured = Pace & { readonly Node: string };
+type Measured = MeasuredPace & { readonly Node: string };
 
 const measured = ({ Paces }: AgentFacts): Measured[] =>
   Paces.flatMap(({ Node, Pace }) => (Pace === null ? [] : [{ Node, ...Pace }]));
 
-const isStarved = ({ Stalls }: Pace): boolean =>
+const isStarved = ({ Stalls }: MeasuredPace): boolean =>
   Stalls !== undefined && Stalls.TotalMs >= STARVED_SHARE * Stalls.PeriodMs;
 
 /** The end of a write is noticed late while the process is held up, so the longest stall does not count. */
-function hasSlowDisk({ Disk, Stalls }: Pace): boolean {
+function hasSlowDisk({ Disk, Stalls }: MeasuredPace): boolean {
   if (Disk === undefined) return false;
   const { Writes, TotalMs, StuckMs } = Disk;
   const stallMs = Stalls?.LongestMs ?? 0;
@@ -129,7 +129,7 @@ function ofLink(link: LinkFigures): Finding {
 }
 
 /** Null without a finding for a Worker, which can measure little. */
-export function speed(agent: AgentFacts): Verdict | null {
+export function speed(agent: AgentFacts): CheckVerdict | null {
   const all = measured(agent);
   const silent = agent.Paces.filter(({ Pace }) => Pace === null);
   const verdict = [

@@ -1,7 +1,7 @@
 // The findings on an invited Worker.
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
 import { Unknown, type WorkerFacts } from "./facts.ts";
-import { type Finding, forShell, type Verdict, WRANGLER_ENV } from "./finding.ts";
+import { type Finding, forShell, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
 
 /** For one that refuses this cluster's key. */
 export const uninvitedWorker = (name: string, address: string): Finding => ({
@@ -21,7 +21,7 @@ export const uninvitedWorker = (name: string, address: string): Finding => ({
 });
 
 /** For one whose tunnel is open. Empty if all is well. */
-export function workerFindings({ Name, Address, LacksTokens, Broken, Refused, Error }: WorkerFacts): Verdict {
+export function workerFindings({ Name, Address, LacksTokens, Broken, Refused, Error }: WorkerFacts): CheckVerdict {
   if (Error !== undefined) return [new Unknown(`The Worker ${Name} could not be asked: ${Error}`)];
   const atWorker = `-http-addr=${forShell(Address)} -token=<its PROCONSUL_TOKEN>`;
   const findings: Finding[] = [];

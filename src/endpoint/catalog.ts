@@ -12,7 +12,7 @@ import {
   sameService,
 } from "../state/commands/catalog.ts";
 import { requireRoomForTags } from "../state/storage/room-for-tags.ts";
-import type { NodeServices, Read, ServiceInstance } from "../state/reads/results.ts";
+import type { NodeServices, StoreRead, ServiceInstance } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { isHeartbeat } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
@@ -199,7 +199,7 @@ function readByInstance(
   state: StateStore,
   { nodeMeta, filter }: Narrowing,
   rights: Rights,
-): Read<Work<Shown<ServiceTags>>> {
+): StoreRead<Work<Shown<ServiceTags>>> {
   const matches = filter === "" ? null : compileFilter(filter, serviceNodeFields);
   requireRoomForTags(state);
   const read = state.catalogSnapshot(INSTANCES_TOPIC, NODES_TOPIC);
@@ -254,7 +254,7 @@ export function visibleOfService<T extends ServiceInstance>(
  * the whole answer share it.
  */
 export function filteredInSteps<A extends ServiceArgs, T extends ServiceInstance>(
-  run: (state: StateStore, args: A) => Read<readonly T[]>,
+  run: (state: StateStore, args: A) => StoreRead<readonly T[]>,
   fields: FieldSet,
   shape: (row: T) => object,
 ): WideRead<A, readonly T[]> {
@@ -280,15 +280,15 @@ export const connectNeeds = ({ service, connect }: ServiceArgs): Need[] =>
 /** Applies central defaults to the proxies and gateways in a read that `isMerged`. */
 export type Merge = <T extends Pick<ServiceInstance, "Service">>(
   state: StateStore,
-  read: Read<readonly T[]>,
-) => Read<readonly T[]>;
+  read: StoreRead<readonly T[]>,
+) => StoreRead<readonly T[]>;
 
 /** The core knows no defaults. A feature that does builds these endpoints again, under the same names. */
 export const unmerged: Merge = (_state, read) => read;
 
 /** Builds `catalogServiceNodes`. */
 export function serviceNodesWith(merge: Merge): QueryEndpoint<ServiceArgs, readonly ServiceInstance[]> {
-  function run(state: StateStore, args: ServiceArgs): Read<readonly ServiceInstance[]> {
+  function run(state: StateStore, args: ServiceArgs): StoreRead<readonly ServiceInstance[]> {
     const stored = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
     const read = args.isMerged ? merge(state, stored) : stored;
     const value = narrowed(state, read.value, args, serviceNodeFields, (row) => row.Node, serviceNodeShape);
@@ -362,7 +362,7 @@ export interface NodeServicesArgs {
   isMerged?: boolean;
 }
 
-function mergedNodeServices(state: StateStore, node: string, merge: Merge): Read<NodeServices | null> {
+function mergedNodeServices(state: StateStore, node: string, merge: Merge): StoreRead<NodeServices | null> {
   const read = state.nodeServices(node);
   const merged = merge(state, { ...read, value: (read.value?.Services ?? []).map((Service) => ({ Service })) });
   return { ...merged, value: read.value && { ...read.value, Services: merged.value.map(({ Service }) => Service) } };

@@ -1,7 +1,7 @@
 // Where Consul's index follows more than the answer. Programs rely on that: APISIX reads its upstreams again only when
 // the index of the service names moves. Only the HTTP API's reads get these indexes. They are made of stored ones, so
 // all servers agree on them. `scripts/compare-consul.ts indexes` finds what is missing here.
-import type { Read, WaitIndexes } from "../state/reads/results.ts";
+import type { StoreRead, WaitIndexes } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { ACL_AUTH_METHODS_TOPIC } from "../state/tables/acl-auth-methods.ts";
 import { ACL_BINDING_RULES_TOPIC } from "../state/tables/acl-binding-rules.ts";
@@ -132,7 +132,7 @@ export const CONSUL_INDEXES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
 /** The index to report for a read, and those that decide about a wait. */
 export function widerIndexes(
   state: StateStore,
-  { index: own }: Pick<Read<unknown>, "index">,
+  { index: own }: Pick<StoreRead<unknown>, "index">,
   wider: Wider,
 ): { index: number; waits: WaitIndexes } {
   // On storage, the exact index of all keys could take a scan.

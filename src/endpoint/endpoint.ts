@@ -2,7 +2,7 @@
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { TokenSecret, Need, Rights } from "../acl/rights.ts";
 import type { Author, Command, CommandResult, WriteId } from "../state/command.ts";
-import type { Read } from "../state/reads/results.ts";
+import type { StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
 import type { Work } from "../util/interruptible-work.ts";
@@ -69,11 +69,11 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   /** A token from the store whose rights apply instead of the request's, or "". Never take it from the arguments. */
   storedToken?(args: A, state: StateStore): TokenSecret;
   /** Runs on one consistent view. @throws OperationalError for invalid arguments. */
-  run(state: StateStore, args: A): Read<R>;
+  run(state: StateStore, args: A): StoreRead<R>;
   /** Takes the place of `run` and `visible` if there are many rows. A query that grows with the store needs it. */
   readonly wide?: WideRead<A, R>;
   /** Takes the place of `wide` if its rows could not be shared, and the caller takes them in pages. Null declines. */
-  lazy?(state: StateStore, args: A, rights: Rights): Read<LazyList<R>> | null;
+  lazy?(state: StateStore, args: A, rights: Rights): StoreRead<LazyList<R>> | null;
   /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */
   key(args: A): string | null;
   /** The server's `PastReader` answers it in place of `run`. Without `after`, that may take long. */

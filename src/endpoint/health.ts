@@ -1,6 +1,6 @@
 // Health: https://developer.hashicorp.com/consul/api-docs/health.
 import { checkFields, checkServiceNodeFields } from "../filter/record-fields.ts";
-import type { InstanceHealth, Read } from "../state/reads/results.ts";
+import type { InstanceHealth, StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
 import { nodeRecordTopic, NODES_TOPIC } from "../state/tables/nodes.ts";
@@ -27,7 +27,7 @@ export interface HealthServiceArgs extends ServiceArgs {
 
 /** Builds `healthService`. */
 export function healthServiceWith(merge: Merge): QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> {
-  function run(state: StateStore, args: HealthServiceArgs): Read<readonly InstanceHealth[]> {
+  function run(state: StateStore, args: HealthServiceArgs): StoreRead<readonly InstanceHealth[]> {
     const stored = state.healthService(args.service, { tags: args.tags, connect: args.connect });
     const read = args.isMerged ? merge(state, stored) : stored;
     const rows = args.passing ? read.value.filter(isPassing) : read.value;
@@ -69,9 +69,9 @@ export interface ChecksArgs extends Narrowing {
 
 function narrowedChecks(
   state: StateStore,
-  read: Read<readonly HealthCheck[]>,
+  read: StoreRead<readonly HealthCheck[]>,
   args: ChecksArgs,
-): Read<readonly HealthCheck[]> {
+): StoreRead<readonly HealthCheck[]> {
   const nodes = new Map<string, Node | null>();
   const nodeOf = (check: HealthCheck): Node | null => {
     let node = nodes.get(check.Node);
@@ -87,7 +87,7 @@ function narrowedChecks(
 function checksEndpoint(
   name: string,
   gateway: GatewayRoute,
-  read: (state: StateStore, of: string) => Read<readonly HealthCheck[]>,
+  read: (state: StateStore, of: string) => StoreRead<readonly HealthCheck[]>,
 ): QueryEndpoint<ChecksArgs, readonly HealthCheck[]> {
   return {
     kind: "query",

@@ -21,7 +21,7 @@ import { refuseDuringMigration } from "./kv-expiring.ts";
 export const KEYED_SUFFIX = ".once";
 
 /** The arguments of the plain endpoint, with a key. */
-export interface Keyed<A> {
+export interface KeyedArgs<A> {
   key: IdempotencyKey;
   args: A;
 }
@@ -34,7 +34,7 @@ export type KeyedAnswer<R> =
   | { verdict: Verdict; error: { code: ErrorCode; message: string } }
   | KeyRefusal;
 
-type KeyedEndpoint<A, R> = CommandEndpoint<Keyed<A>, KeyedAnswer<R>>;
+type KeyedEndpoint<A, R> = CommandEndpoint<KeyedArgs<A>, KeyedAnswer<R>>;
 
 const derived = new WeakMap<object, unknown>();
 
@@ -100,14 +100,14 @@ function ownerOf({ accessor = "", token = "" }: { accessor?: string; token?: str
 }
 
 /** The write that a call repeats. @throws OperationalError if it has no valid key. */
-function firstOf(state: StateStore, call: Keyed<unknown>): KeptWrite | undefined {
+function firstOf(state: StateStore, call: KeyedArgs<unknown>): KeptWrite | undefined {
   if (idempotencyKeyForm(call?.key) !== null) throw invalid("the call has a malformed idempotency key");
   return state.repeatedBy(call.key);
 }
 
 function withKey<A, R>(
   plain: CommandEndpoint<A, R>,
-  { key: { id, request, sequence, startMs }, args }: Keyed<A>,
+  { key: { id, request, sequence, startMs }, args }: KeyedArgs<A>,
   owner: string,
   context: PrepareContext,
   prepared: Prepared<R>,

@@ -1,9 +1,9 @@
 // Endpoints for following the key-value store. Replication pages through a prefix, then reads the changes since an
 // index. A watch follows one key or a prefix. Only the watch is exposed over HTTP, as the events of /v1/watch/kv.
 import { type Need, type Rights, toList, toRead } from "../acl/rights.ts";
-import type { ChangesArgs, Feed, RangeArgs } from "../state/reads/kv-replication-feed.ts";
+import type { ChangesArgs, KvFeedPage, RangeArgs } from "../state/reads/kv-replication-feed.ts";
 import { byIndex, type KVChange, type KVSince, type SinceArgs } from "../state/reads/kv-changes-since.ts";
-import type { Read } from "../state/reads/results.ts";
+import type { StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { kvPrefixTopic, kvTopic } from "../state/topic.ts";
 import { OperationalError } from "../types/error.ts";
@@ -14,7 +14,7 @@ import { keep, seesKey, withFields } from "./acl-filter.ts";
 import { type Shown, shownRows } from "./wide-reads.ts";
 
 /** The changes under a prefix, including deletions. Can block like any other read. */
-export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {
+export const kvChanges: QueryEndpoint<ChangesArgs, KvFeedPage> = {
   kind: "query",
   name: "kv.changes",
   gateway: { route: "/v1/kv/*", subject: "prefix" },
@@ -26,7 +26,7 @@ export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {
 };
 
 /** One page of the keys under a prefix, starting after a given key. */
-export const kvRange: QueryEndpoint<RangeArgs, Feed> = {
+export const kvRange: QueryEndpoint<RangeArgs, KvFeedPage> = {
   kind: "query",
   name: "kv.range",
   gateway: { route: "/v1/kv/*", subject: "prefix" },
@@ -97,7 +97,7 @@ function checked(all: readonly SinceArgs[]): readonly SinceArgs[] {
 }
 
 /** All entries under a prefix. Null if something else is asked for. */
-function lazyState(state: StateStore, args: SinceArgs, rights: Rights): Read<LazyList<KVSince>> | null {
+function lazyState(state: StateStore, args: SinceArgs, rights: Rights): StoreRead<LazyList<KVSince>> | null {
   if (!args.recurse || args.index !== 0) return null;
   const empty = state.kvSinceWith(args, []).value;
   return lazyEntries(state, args.key, rights, empty, (Entry): KVChange => ({

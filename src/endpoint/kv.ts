@@ -5,7 +5,7 @@ import { fold, prefixEnd } from "../state/row-key.ts";
 import type { Expiry } from "../state/kv-deadlines.ts";
 import type { LockSeen } from "../state/commands/kv.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/storage/ordered-map.ts";
-import type { Read } from "../state/reads/results.ts";
+import type { StoreRead } from "../state/reads/results.ts";
 import { linkKey } from "../state/commands/federation.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
@@ -104,7 +104,7 @@ function folderOf(key: string, prefix: string, separator: string): string | null
   return at < 0 ? null : key.slice(0, at + separator.length);
 }
 
-function lazyNames(state: StateStore, args: KvKeysArgs, rights: Rights): Read<LazyList<readonly string[]>> {
+function lazyNames(state: StateStore, args: KvKeysArgs, rights: Rights): StoreRead<LazyList<readonly string[]>> {
   return lazyKeys(state, args.prefix, rights, [], (keys) => shownKeys(keys, args, rights));
 }
 

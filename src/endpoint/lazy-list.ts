@@ -2,7 +2,7 @@
 import type { Rights } from "../acl/rights.ts";
 import { prefixEnd } from "../state/row-key.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/storage/ordered-map.ts";
-import type { Read } from "../state/reads/results.ts";
+import type { StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import type { KeyFields } from "../types/key-fields.ts";
 import type { KVEntry } from "../types/records.ts";
@@ -30,7 +30,7 @@ export function lazyEntries<R>(
   rights: Rights,
   empty: R,
   rowOf: (entry: KVEntry) => unknown = (entry) => entry,
-): Read<LazyList<R>> {
+): StoreRead<LazyList<R>> {
   const seesAll = seesTree(rights, prefix);
   const expiry = state.newExpiry();
   const read = lazyKeys(state, prefix, rights, empty, function* rows(keys) {
@@ -47,7 +47,7 @@ export function lazyKeys<R>(
   rights: Rights,
   empty: R,
   rowsOf: (keys: OrderedMapView<KVEntry>) => IterableIterator<unknown>,
-): Read<LazyList<R>> {
+): StoreRead<LazyList<R>> {
   const read = state.kvPrefixSnapshot(prefix);
   return { ...read, value: { empty, isFiltered: hidesKey(read.value, prefix, rights), rows: rowsOf(read.value) } };
 }
@@ -61,7 +61,7 @@ function* hidesKey(keys: OrderedMapView<unknown>, prefix: string, rights: Rights
 }
 
 /** The same read with all its rows. @param field see `list` of an endpoint. */
-export function wholeList<R>(read: Read<LazyList<R>>, field?: string): Read<Work<Shown<R>>> {
+export function wholeList<R>(read: StoreRead<LazyList<R>>, field?: string): StoreRead<Work<Shown<R>>> {
   return { ...read, value: collected(read.value, field) };
 }
 

@@ -17,7 +17,7 @@ export interface RaftPeer {
   address: string | null;
 }
 
-export interface RaftServer {
+export interface RaftServerReply {
   ID: string;
   Node: string;
   Address: string;
@@ -32,7 +32,7 @@ export interface RaftServer {
  * The servers of the group, in the order of its configuration. `Index` is always 0, as in Consul.
  * With "addresses" it needs no permission, and shows only what /v1/status shows.
  */
-export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: RaftServer[]; Index: number }> = {
+export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: RaftServerReply[]; Index: number }> = {
   kind: "command",
   name: "operator.raft-configuration",
   gateway: { route: "/v1/operator/raft/configuration", isWrite: false },

@@ -1,5 +1,5 @@
 // Prepared queries: https://developer.hashicorp.com/consul/api-docs/query.
-import type { InstanceHealth, Read } from "../state/reads/results.ts";
+import type { InstanceHealth, StoreRead } from "../state/reads/results.ts";
 import { fold } from "../state/row-key.ts";
 import type { StateStore } from "../state/store.ts";
 import { coordinateTopic } from "../state/tables/coordinates.ts";
@@ -233,7 +233,7 @@ export function instancesFor(
   state: StateStore,
   { Service: wanted }: PreparedQuery,
   connect: boolean,
-): Read<readonly InstanceHealth[]> {
+): StoreRead<readonly InstanceHealth[]> {
   const read = state.healthService(wanted.Service, { connect: connect || wanted.Connect });
   // Peering is not supported, and a query for a peer's instances must not return local ones.
   return { ...read, value: wanted.Peer === "" ? read.value.filter((row) => fits(row, wanted)) : [] };

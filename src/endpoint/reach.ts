@@ -7,7 +7,7 @@ import { prefixEnd } from "../state/row-key.ts";
 import { seesKey } from "./acl-filter.ts";
 
 /** What some rights can show. */
-export interface Reach {
+export interface RightsReach {
   /** The readable keys. */
   readonly keys: readonly KeySpan[];
   /** It has a right to some node, service, intention, session or prepared query. */
@@ -25,10 +25,10 @@ const CATALOG_ENDPOINTS = [
 ];
 const KEY_ENDPOINTS = /^ui\.(?:locks|key-counts)$/;
 
-const known = new WeakMap<Rights, Reach>();
+const known = new WeakMap<Rights, RightsReach>();
 
 /** The reach of some rights. */
-export function reachOf(rights: Rights): Reach {
+export function reachOf(rights: Rights): RightsReach {
   let reach = known.get(rights);
   if (reach === undefined) {
     const seesAny = (resource: Resource): boolean => rights.meets({ ...toRead(resource), scope: "any" });

@@ -1,6 +1,6 @@
 // The interface that the leader provides to operator endpoints: the Raft configuration, server health, membership
 // changes and leadership transfer.
-import type { ConfigurationChange, Server } from "../raft/types.ts";
+import type { ConfigurationChange, GroupServer } from "../raft/types.ts";
 import type { UserMap } from "../types/records.ts";
 
 /** A server's status at the last health check. */
@@ -44,7 +44,7 @@ export interface GroupHealth {
 
 export interface ServerGroup {
   /** The servers in the current configuration. */
-  readonly servers: readonly Server[];
+  readonly servers: readonly GroupServer[];
   /** The cluster's ID, once the configuration has it. */
   readonly cluster?: string | undefined;
   /** The leader's id, null when none is known. */

@@ -2,7 +2,7 @@
 // is refused, nothing is done and each refused operation gets an error.
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { StateStore } from "../state/store.ts";
-import type { TxnOperation, TxnOutcome, TxnResult } from "../state/commands/txn.ts";
+import type { StoreTxnOperation, StoreTxnOutcome, StoreTxnResult } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-permissions.ts";
 import type { Guarded } from "./endpoint.ts";
@@ -16,10 +16,12 @@ export const READ_LIMITS: TreeLimits = [500_000, 256];
 /** For a result that is held whole: one that may be forwarded in one reply, or one that is read from storage. */
 export const HELD_LIMITS: TreeLimits = [100_000, 32];
 
-type TxnGuard = Required<Pick<Guarded<TxnOperation[], TxnOutcome, StateStore>, "needs" | "visible" | "denied">>;
+type TxnGuard = Required<
+  Pick<Guarded<StoreTxnOperation[], StoreTxnOutcome, StateStore>, "needs" | "visible" | "denied">
+>;
 
 /** The permission needed to see the outcome of a `get`. For a missing service or check, the node's rules apply. */
-function getNeed(operation: TxnOperation, state: StateStore): Need {
+function getNeed(operation: StoreTxnOperation, state: StateStore): Need {
   if (operation.kind === "kv") return toRead("key", operation.key);
   if (operation.kind === "node") {
     const { ID, Node: name } = operation.node;
@@ -36,7 +38,7 @@ function getNeed(operation: TxnOperation, state: StateStore): Need {
 }
 
 /** The permissions needed for any operation except `get`. */
-function operationNeeds(operation: TxnOperation, all: readonly TxnOperation[], state: StateStore): Need[] {
+function operationNeeds(operation: StoreTxnOperation, all: readonly StoreTxnOperation[], state: StateStore): Need[] {
   if (operation.kind === "node") return nodeNeeds(state, operation.node);
   if (operation.kind === "service")
     return serviceNeeds(state, operation.service.Node, operation.service, operation.verb.startsWith("delete"));
@@ -57,7 +59,7 @@ function operationNeeds(operation: TxnOperation, all: readonly TxnOperation[], s
 }
 
 /** True if the token may read the result. A tree is filtered when it is read. */
-export function seesResult(rights: Rights, result: TxnResult): boolean {
+export function seesResult(rights: Rights, result: StoreTxnResult): boolean {
   if ("Tree" in result) return true;
   if ("KV" in result) return seesKey(rights, result.KV.Key);
   if ("Node" in result) return seesNode(rights, result.Node.Node);
@@ -66,9 +68,9 @@ export function seesResult(rights: Rights, result: TxnResult): boolean {
 }
 
 /** The outcomes that were filtered in steps, with the rights that this was done for. */
-export const filteredFor: WeakMap<TxnOutcome, Rights> = new WeakMap();
+export const filteredFor: WeakMap<StoreTxnOutcome, Rights> = new WeakMap();
 
-function visibleResults(outcome: TxnOutcome, rights: Rights): TxnOutcome {
+function visibleResults(outcome: StoreTxnOutcome, rights: Rights): StoreTxnOutcome {
   if (outcome.Results === null || filteredFor.get(outcome) === rights) return outcome;
   const Results = outcome.Results.filter((result) => seesResult(rights, result));
   return Results.length === outcome.Results.length ? outcome : { ...outcome, Results };
@@ -95,7 +97,7 @@ const OVERLAP_MAX = 4;
  * Keeps a result from being many times the size of the store. It looks only at the prefixes, so it also bounds the
  * work on hidden keys. @throws OperationalError `payload-too-large`
  */
-export function checkOverlap(operations: readonly TxnOperation[]): void {
+export function checkOverlap(operations: readonly StoreTxnOperation[]): void {
   if (operations.length <= OVERLAP_MAX || !operations.some(({ verb }) => verb === "get-tree")) return;
   const prefixes = operations.flatMap((each) => (each.verb === "get-tree" ? each.key : []));
   const repeated = prefixes.find((inner) => prefixes.filter((outer) => inner.startsWith(outer)).length > OVERLAP_MAX);
@@ -107,10 +109,10 @@ export function checkOverlap(operations: readonly TxnOperation[]): void {
 }
 
 function guard(
-  needsOfGet: (operation: TxnOperation, state: StateStore) => Need[],
+  needsOfGet: (operation: StoreTxnOperation, state: StateStore) => Need[],
   visible: TxnGuard["visible"],
 ): TxnGuard {
-  const needsOfEach = (all: readonly TxnOperation[], state: StateStore): Need[][] =>
+  const needsOfEach = (all: readonly StoreTxnOperation[], state: StateStore): Need[][] =>
     all.map((operation) =>
       operation.verb === "get" ? needsOfGet(operation, state) : operationNeeds(operation, all, state),
     );
@@ -143,11 +145,11 @@ export const txnWriteGuard: TxnGuard = guard((operation, state) => [getNeed(oper
  */
 export function withoutRefusedGets(
   state: StateStore,
-  operations: readonly TxnOperation[],
+  operations: readonly StoreTxnOperation[],
   rights: Rights,
   atOnce: number,
-): TxnOutcome | null {
-  const mayGet = (each: TxnOperation): boolean =>
+): StoreTxnOutcome | null {
+  const mayGet = (each: StoreTxnOperation): boolean =>
     (each.kind === "kv" || reachOf(rights).hasCatalog) && rights.meets(getNeed(each, state));
   const kept = [...operations.entries()].filter(([, each]) => each.verb !== "get" || mayGet(each));
   if (kept.length === operations.length) return null;

@@ -4,7 +4,7 @@ import type { Rights } from "../acl/rights.ts";
 import { isOverdue } from "../state/kv-deadlines.ts";
 import { NarrowedMap } from "../state/storage/narrowed-map.ts";
 import { valuesOf } from "../state/storage/ordered-map.ts";
-import type { TxnOutcome, TxnResult } from "../state/commands/txn.ts";
+import type { StoreTxnOutcome, StoreTxnResult } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KeyFields } from "../types/key-fields.ts";
 import type { Work } from "../util/interruptible-work.ts";
@@ -16,15 +16,15 @@ import type { Shown } from "./wide-reads.ts";
 declare type _Keys = KeyFields<{ ExpiresAtMs: "an overdue key is left out of a tree" }>;
 
 /** True if the outcome has a tree that is still to be read. */
-export const hasTrees = ({ Results }: TxnOutcome): boolean => Results?.some((result) => "Tree" in result) === true;
+export const hasTrees = ({ Results }: StoreTxnOutcome): boolean => Results?.some((result) => "Tree" in result) === true;
 
 /** The visible results, with the keys in place of each tree. @throws OperationalError `payload-too-large` */
 export function* shownOutcome(
-  { Results, Errors }: TxnOutcome,
+  { Results, Errors }: StoreTxnOutcome,
   rights: Rights,
   [keysMax, mebibytesMax]: TreeLimits = [Infinity, Infinity],
-): Work<Shown<TxnOutcome>> {
-  const shown: TxnResult[] = [];
+): Work<Shown<StoreTxnOutcome>> {
+  const shown: StoreTxnResult[] = [];
   let isFiltered = false;
   let keys = 0;
   let bytes = 0;

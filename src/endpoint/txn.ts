@@ -1,7 +1,7 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
 import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
-import { type TxnError, type TxnOperation, type TxnOutcome } from "../state/commands/txn.ts";
+import { type StoreTxnError, type StoreTxnOperation, type StoreTxnOutcome } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import { ADDED_KV_VERBS, isAddedVerb } from "../types/txn-verbs.ts";
 import type { Work } from "../util/interruptible-work.ts";
@@ -42,14 +42,14 @@ const KV_WRITES: ReadonlySet<string> = new Set([
 ]);
 
 /** True if no operation can write. Such a transaction is served like any other read. */
-export const txnIsRead = (operations: readonly TxnOperation[]): boolean =>
+export const txnIsRead = (operations: readonly StoreTxnOperation[]): boolean =>
   operations.every((operation) =>
     operation.kind === "kv" ? !KV_WRITES.has(operation.verb) : operation.verb === "get",
   );
 
 /** Validates the operations without reading the store. Returns the errors, if any. */
-export function txnFaults(operations: readonly TxnOperation[]): TxnError[] {
-  const faults: TxnError[] = [];
+export function txnFaults(operations: readonly StoreTxnOperation[]): StoreTxnError[] {
+  const faults: StoreTxnError[] = [];
   for (const [at, operation] of operations.entries()) {
     const fault = faultOf(operation);
     if (fault !== null) faults.push({ OpIndex: at, What: fault });
@@ -57,7 +57,7 @@ export function txnFaults(operations: readonly TxnOperation[]): TxnError[] {
   return faults;
 }
 
-function faultOf(operation: TxnOperation): string | null {
+function faultOf(operation: StoreTxnOperation): string | null {
   // A read may identify its target by ID alone.
   if (operation.verb === "get") return null;
   try {
@@ -74,11 +74,11 @@ function faultOf(operation: TxnOperation): string | null {
   }
 }
 
-const isTree = (operation: TxnOperation): operation is TxnOperation & { kind: "kv" } =>
+const isTree = (operation: StoreTxnOperation): operation is StoreTxnOperation & { kind: "kv" } =>
   operation?.kind === "kv" && operation.verb === "get-tree";
 
 /** A transaction that may write. The outcome holds either the results or the errors that aborted it. */
-export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
+export const txnApply: CommandEndpoint<StoreTxnOperation[], StoreTxnOutcome> = {
   kind: "command",
   name: "txn.apply",
   gateway: { route: "/v1/txn", isWrite: true, values: (args) => (Array.isArray(args) ? args : [args]) },
@@ -99,7 +99,7 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
       return value;
     },
   },
-  prepare(context, operations): Prepared<TxnOutcome> {
+  prepare(context, operations): Prepared<StoreTxnOutcome> {
     const faults = txnFaults(operations);
     for (const [at, operation] of operations.entries()) {
       if (operation.kind !== "kv" || !KV_WRITES.has(operation.verb)) continue;
@@ -116,13 +116,13 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   },
 };
 
-function outcomeOf(result: CommandResult): TxnOutcome {
-  if (result.ok) return result.value as TxnOutcome;
+function outcomeOf(result: CommandResult): StoreTxnOutcome {
+  if (result.ok) return result.value as StoreTxnOutcome;
   return { Results: null, Errors: [{ OpIndex: 0, What: result.error.message }] };
 }
 
 /** Why a key cannot be written in this way here, or null. @throws OperationalError if no key can. */
-function writeProblem(state: StateStore, { verb, key, ttlMs, by }: TxnOperation & { kind: "kv" }): string | null {
+function writeProblem(state: StateStore, { verb, key, ttlMs, by }: StoreTxnOperation & { kind: "kv" }): string | null {
   if (!isAddedVerb(verb)) return copyProblem(state, key, verb === "delete-tree");
   refuseDuringMigration(state);
   // Without this, a server that dropped the field on the way would make the key lasting.
@@ -132,7 +132,10 @@ function writeProblem(state: StateStore, { verb, key, ttlMs, by }: TxnOperation 
 }
 
 /** Prepares the operations for the log, adding the leader's view of each lock that they acquire. */
-function loggedOperations({ state, datacenter }: PrepareContext, operations: readonly TxnOperation[]): TxnOperation[] {
+function loggedOperations(
+  { state, datacenter }: PrepareContext,
+  operations: readonly StoreTxnOperation[],
+): StoreTxnOperation[] {
   const taken = new Set<string>();
   return operations.map((operation) => {
     // A second lock on the same key sees the effect of the first, so the leader's view does not apply to it.
@@ -144,11 +147,11 @@ function loggedOperations({ state, datacenter }: PrepareContext, operations: rea
 }
 
 /** A node belongs to the datacenter that stores it, regardless of the request. */
-const withDatacenter = (operation: TxnOperation, datacenter: string): TxnOperation =>
+const withDatacenter = (operation: StoreTxnOperation, datacenter: string): StoreTxnOperation =>
   operation.kind === "node" ? { ...operation, node: { ...operation.node, Datacenter: datacenter } } : operation;
 
 /** A transaction with only reads and checks. It bypasses the log. */
-export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
+export const txnRead: QueryEndpoint<StoreTxnOperation[], StoreTxnOutcome> = {
   kind: "query",
   name: "txn.read",
   gateway: { route: "/v1/txn" },
@@ -177,7 +180,7 @@ export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
 };
 
 /** Does not trust the forwarding agent: a write made by a query would not be replicated. */
-function onlyReads(operations: TxnOperation[]): TxnOperation[] {
+function onlyReads(operations: StoreTxnOperation[]): StoreTxnOperation[] {
   if (txnIsRead(operations)) return operations;
   throw new OperationalError("invalid-request", "a read-only transaction cannot contain writes");
 }
@@ -187,7 +190,7 @@ function* asFiltered<R>(work: Work<Shown<R>>): Work<Shown<R>> {
 }
 
 /** Leaves out the catalog, for a token whose reads of it `visible` would skip anyway. */
-const txnReadOfKeys: QueryEndpoint<TxnOperation[], TxnOutcome> = {
+const txnReadOfKeys: QueryEndpoint<StoreTxnOperation[], StoreTxnOutcome> = {
   ...txnRead,
   run: (state, operations) =>
     txnRead.run(

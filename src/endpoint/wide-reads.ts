@@ -1,7 +1,7 @@
 // Queries whose work grows with the store. Each takes a snapshot, and then authorizes, narrows and sums up its rows in
 // steps. Rights come first, so a filter expression never runs on a hidden row.
 import { ALL_RIGHTS, type Rights } from "../acl/rights.ts";
-import type { Read } from "../state/reads/results.ts";
+import type { StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { filtered, finish, type Work } from "../util/interruptible-work.ts";
 
@@ -19,7 +19,7 @@ export interface WideRead<A, R> {
   /** About how many rows the query has to visit. It may stop counting at `max`. */
   rows(state: StateStore, args: A, max: number, rights: Rights): number;
   /** The work must not touch `state`, which goes on changing. @throws OperationalError for invalid arguments. */
-  read(state: StateStore, args: A, rights: Rights): Read<Work<Shown<R>>>;
+  read(state: StateStore, args: A, rights: Rights): StoreRead<Work<Shown<R>>>;
 }
 
 /** An endpoint's `wide`, with the `run` and `visible` that do the same work at once on a small store. */
@@ -27,7 +27,7 @@ export function wideQuery<A, R>(
   wide: WideRead<A, R>,
 ): {
   wide: WideRead<A, R>;
-  run(state: StateStore, args: A): Read<R>;
+  run(state: StateStore, args: A): StoreRead<R>;
   visible(whole: R, rights: Rights, args: A, state: StateStore): R;
 } {
   return {

@@ -5,40 +5,40 @@ import { quote } from "../util/quote.ts";
 import type { MatchOperator } from "./expression.ts";
 
 /** The fields of a record or of an object within it. Fields that are not listed cannot be selected. */
-export type FieldSet = ReadonlyMap<string, Field>;
+export type FieldSet = ReadonlyMap<string, FilterField>;
 
 /** `bits` is the width of an integer, which a literal must fit. A field that is absent has its kind's zero value. */
-export type Field =
+export type FilterField =
   | { kind: "string" }
   | { kind: "bool" }
   | { kind: "int"; bits: number }
   | { kind: "uint"; bits: number }
-  | { kind: "list"; item: Field }
-  | { kind: "map"; value: Field }
+  | { kind: "list"; item: FilterField }
+  | { kind: "map"; value: FilterField }
   | { kind: "object"; fields: FieldSet };
 
-export const string: Field = { kind: "string" };
-export const bool: Field = { kind: "bool" };
-export const int: Field = { kind: "int", bits: 64 };
+export const string: FilterField = { kind: "string" };
+export const bool: FilterField = { kind: "bool" };
+export const int: FilterField = { kind: "int", bits: 64 };
 
-export function uint(bits: number): Field {
+export function uint(bits: number): FilterField {
   return { kind: "uint", bits };
 }
 
-export function list(item: Field): Field {
+export function list(item: FilterField): FilterField {
   return { kind: "list", item };
 }
 
 /** A map with user-defined keys. */
-export function map(value: Field): Field {
+export function map(value: FilterField): FilterField {
   return { kind: "map", value };
 }
 
-export function object(fields: FieldSet | Readonly<Record<string, Field>>): Field {
+export function object(fields: FieldSet | Readonly<Record<string, FilterField>>): FilterField {
   return { kind: "object", fields: fields instanceof Map ? fields : new Map(Object.entries(fields)) };
 }
 
-export function fieldSet(fields: Readonly<Record<string, Field>>): FieldSet {
+export function fieldSet(fields: Readonly<Record<string, FilterField>>): FieldSet {
   return new Map(Object.entries(fields));
 }
 
@@ -46,12 +46,12 @@ export function fieldSet(fields: Readonly<Record<string, Field>>): FieldSet {
 export type Literal = string | boolean | number | bigint;
 
 /** True for scalar kinds. Only lists of scalars can be searched with `in`. */
-function isPrimitive(field: Field): boolean {
+function isPrimitive(field: FilterField): boolean {
   return field.kind !== "list" && field.kind !== "map" && field.kind !== "object";
 }
 
 /** Returns the operators that apply to a field. */
-export function operatorsOf(field: Field): readonly MatchOperator[] {
+export function operatorsOf(field: FilterField): readonly MatchOperator[] {
   switch (field.kind) {
     case "string":
       return ["Equal", "Not Equal", "In", "Not In", "Matches", "Not Matches"];
@@ -69,7 +69,7 @@ export function operatorsOf(field: Field): readonly MatchOperator[] {
 }
 
 /** Follows one part of a selector. Lists are transparent: `Checks.Status` selects a field of each item. */
-export function subfieldOf(field: Field, name: string): Field | undefined {
+export function subfieldOf(field: FilterField, name: string): FilterField | undefined {
   switch (field.kind) {
     case "object":
       return field.fields.get(name);
@@ -83,7 +83,7 @@ export function subfieldOf(field: Field, name: string): Field | undefined {
 }
 
 /** Converts a literal to the field's type. @throws Error with the message of Go's strconv. */
-export function coerce(raw: string, field: Field): Literal {
+export function coerce(raw: string, field: FilterField): Literal {
   switch (field.kind) {
     case "bool":
       return parseBool(raw);

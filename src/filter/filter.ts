@@ -4,7 +4,7 @@
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import type { Expression, Match } from "./expression.ts";
-import { coerce, type Field, type FieldSet, type Literal, operatorsOf, subfieldOf } from "./field-types.ts";
+import { coerce, type FilterField, type FieldSet, type Literal, operatorsOf, subfieldOf } from "./field-types.ts";
 import { MatchBudget } from "./match-budget.ts";
 import { parseExpression } from "./parser.ts";
 import { checkPatterns, type Pattern, re2 } from "./regex.ts";
@@ -61,7 +61,7 @@ function comparisonsOf(expression: Expression): Match[] {
   return expression.type === "match" ? [expression] : expression.operands.flatMap(comparisonsOf);
 }
 
-function compile(expression: Expression, record: Field, budget: MatchBudget): Test {
+function compile(expression: Expression, record: FilterField, budget: MatchBudget): Test {
   switch (expression.type) {
     case "not": {
       const operand = compile(expression.operand, record, budget);
@@ -80,8 +80,8 @@ function compile(expression: Expression, record: Field, budget: MatchBudget): Te
   }
 }
 
-function compileMatch(match: Match, record: Field, budget: MatchBudget): Test {
-  let field: Field | undefined = record;
+function compileMatch(match: Match, record: FilterField, budget: MatchBudget): Test {
+  let field: FilterField | undefined = record;
   for (const [index, part] of match.selector.entries()) {
     field = subfieldOf(field, part);
     if (field === undefined)
@@ -95,7 +95,7 @@ function compileMatch(match: Match, record: Field, budget: MatchBudget): Test {
 }
 
 /** Builds the test for the value at the end of the selector. */
-function leafTest(match: Match, field: Field, selector: string, budget: MatchBudget): Test {
+function leafTest(match: Match, field: FilterField, selector: string, budget: MatchBudget): Test {
   const { operator } = match;
   switch (operator) {
     case "Is Empty":
@@ -127,7 +127,7 @@ function leafTest(match: Match, field: Field, selector: string, budget: MatchBud
   }
 }
 
-function coerced(raw: string, field: Field, selector: string): Literal {
+function coerced(raw: string, field: FilterField, selector: string): Literal {
   try {
     return coerce(raw, field);
   } catch (error) {
@@ -158,7 +158,7 @@ function zeroOf(literal: Literal): Literal {
   }
 }
 
-function contains(literal: Literal, field: Field): Test {
+function contains(literal: Literal, field: FilterField): Test {
   if (field.kind === "map")
     return (value) => value !== null && value !== undefined && Object.hasOwn(value, String(literal));
   if (field.kind === "list") return (value) => Array.isArray(value) && value.includes(literal);
@@ -188,7 +188,7 @@ function matches(pattern: string, budget: MatchBudget): Test {
  * Builds a test that follows the selector from `depth` onwards. A list passes if any item does, even for negated
  * operators: `Checks.Status != passing` asks whether any check is not passing.
  */
-function reach(field: Field, match: Match, depth: number, leaf: Test): Test {
+function reach(field: FilterField, match: Match, depth: number, leaf: Test): Test {
   const part = match.selector[depth];
   if (part === undefined) return leaf;
   switch (field.kind) {

@@ -4,23 +4,34 @@
 
 import { CHECK_FIELDS, NODE_FIELDS, SERVICE_FIELDS } from "../util/catalog-fields.ts";
 import * as decode from "../util/decode-json.ts";
-import { bool, type Field, fieldSet, type FieldSet, int, list, map, object, string, uint } from "./field-types.ts";
+import {
+  bool,
+  type FilterField,
+  fieldSet,
+  type FieldSet,
+  int,
+  list,
+  map,
+  object,
+  string,
+  uint,
+} from "./field-types.ts";
 
 /** A proxy's `MeshGateway`. */
-export const meshGateway: Field = object({ Mode: string });
+export const meshGateway: FilterField = object({ Mode: string });
 /** A proxy's `TransparentProxy`. */
-export const transparentProxy: Field = object({ OutboundListenerPort: int, DialedDirectly: bool });
+export const transparentProxy: FilterField = object({ OutboundListenerPort: int, DialedDirectly: bool });
 /** A proxy's `Expose`. */
-export const expose: Field = object({
+export const expose: FilterField = object({
   Checks: bool,
   Paths: list(object({ ListenerPort: int, Path: string, LocalPathPort: int, Protocol: string, ParsedFromCheck: bool })),
 });
 /** A proxy's `EnvoyExtensions`. */
-export const envoyExtensions: Field = list(
+export const envoyExtensions: FilterField = list(
   object({ Name: string, Required: bool, ConsulVersion: string, EnvoyVersion: string }),
 );
 
-const proxy: Field = object({
+const proxy: FilterField = object({
   EnvoyExtensions: envoyExtensions,
   DestinationServiceName: string,
   DestinationServiceID: string,
@@ -60,12 +71,12 @@ const proxy: Field = object({
 function selectorsOf(
   fields: Readonly<Record<string, decode.Decoder<unknown>>>,
   ...leftOut: string[]
-): Record<string, Field> {
+): Record<string, FilterField> {
   const selected = Object.entries(fields).filter(([name]) => !leftOut.includes(name));
   return Object.fromEntries(selected.map(([name, decoder]) => [name, selectorOf(decoder)]));
 }
 
-function selectorOf(decoder: decode.Decoder<unknown>): Field {
+function selectorOf(decoder: decode.Decoder<unknown>): FilterField {
   if (decoder === decode.string) return string;
   if (decoder === decode.int) return int;
   if (decoder === decode.bool) return bool;
@@ -80,7 +91,7 @@ function selectorOf(decoder: decode.Decoder<unknown>): Field {
 export const nodeFields: FieldSet = fieldSet({ ...selectorsOf(NODE_FIELDS), Partition: string, PeerName: string });
 
 /** The fields of a service instance, besides its name. */
-const instance: Readonly<Record<string, Field>> = {
+const instance: Readonly<Record<string, FilterField>> = {
   ...selectorsOf(SERVICE_FIELDS, "Service", "Ports", "Locality", "Proxy", "Connect"),
   Proxy: proxy,
   Connect: object({ Native: bool }),

@@ -3,7 +3,7 @@
 import type { IpNetwork } from "../util/ip-address.ts";
 import { networkContains, parseIp } from "../util/ip-address.ts";
 import type { MemberTable } from "./member-table.ts";
-import type { MemberRecord, MergeRule, Versions } from "./types.ts";
+import type { MemberRecord, MergeRule, ProtocolVersions } from "./types.ts";
 
 /** The reason for refusing a member. */
 export interface Veto {
@@ -31,8 +31,8 @@ export function isAllowedAddress(address: string, networks: readonly IpNetwork[]
 }
 
 /** True if each side supports the other's current versions. */
-export function versionsMeet(a: Versions, b: Versions): boolean {
-  const understands = (one: Versions, other: Versions): boolean =>
+export function versionsMeet(a: ProtocolVersions, b: ProtocolVersions): boolean {
+  const understands = (one: ProtocolVersions, other: ProtocolVersions): boolean =>
     other.protocolCurrent >= one.protocolMin &&
     other.protocolCurrent <= one.protocolMax &&
     other.delegateCurrent >= one.delegateMin &&
@@ -43,7 +43,7 @@ export function versionsMeet(a: Versions, b: Versions): boolean {
 /** The first rule that `record` breaks, or null. `others` are the records being admitted with it. */
 function brokenRule(
   record: MemberRecord,
-  { mergeRules: rules, table, self }: Admission,
+  { mergeRules: rules, table, self }: MemberAdmission,
   others: readonly MemberRecord[],
   joiner: string | null,
 ): Veto | null {
@@ -88,8 +88,8 @@ function brokenRule(
 }
 
 /** The inputs of the admission checks. */
-export interface Admission {
-  readonly versions: Versions;
+export interface MemberAdmission {
+  readonly versions: ProtocolVersions;
   readonly mergeRules: readonly MergeRule[];
   readonly allowedNetworks: readonly IpNetwork[] | null;
   readonly table: MemberTable;
@@ -103,7 +103,7 @@ export interface Admission {
  */
 export function vetoOf(
   record: MemberRecord,
-  admission: Admission,
+  admission: MemberAdmission,
   others: readonly MemberRecord[] = [],
   joiner: string | null = null,
 ): Veto | null {

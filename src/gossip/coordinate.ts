@@ -2,7 +2,7 @@
 // heights, a non-Euclidean adjustment (Ledlie et al. 2007), a median filter and gravity towards the origin. It uses
 // only + - * / and the square root, which all engines round identically.
 import type { Random } from "../util/random.ts";
-import type { Coordinate } from "./types.ts";
+import type { GossipCoordinate } from "./types.ts";
 
 const DIMENSIONS = 8;
 /** The initial and maximum error estimate. */
@@ -19,7 +19,7 @@ const ZERO = 1e-6;
 const RTT_MAX_S = 10;
 
 /** The initial coordinate. */
-function origin(dimensions: number): Coordinate {
+function origin(dimensions: number): GossipCoordinate {
   return { Vec: Array.from({ length: dimensions }, () => 0), Error: ERROR_MAX, Adjustment: 0, Height: HEIGHT_MIN_S };
 }
 
@@ -30,18 +30,18 @@ function magnitudeOf(vector: readonly number[]): number {
 }
 
 /** The distance in seconds, without adjustments. */
-function rawDistance(a: Coordinate, b: Coordinate): number {
+function rawDistance(a: GossipCoordinate, b: GossipCoordinate): number {
   return magnitudeOf(a.Vec.map((x, i) => x - (b.Vec[i] as number))) + a.Height + b.Height;
 }
 
 /** Estimated round trip in seconds. Like `distance` in util, but avoids `**`, whose rounding varies by engine. */
-export function estimatedRtt(a: Coordinate, b: Coordinate): number {
+export function estimatedRtt(a: GossipCoordinate, b: GossipCoordinate): number {
   const raw = rawDistance(a, b);
   const adjusted = raw + a.Adjustment + b.Adjustment;
   return adjusted > 0 ? adjusted : raw;
 }
 
-function isUsable(coordinate: Coordinate, dimensions: number): boolean {
+function isUsable(coordinate: GossipCoordinate, dimensions: number): boolean {
   const { Vec, Error, Adjustment, Height } = coordinate;
   return Vec.length === dimensions && [...Vec, Error, Adjustment, Height].every((part) => Number.isFinite(part));
 }
@@ -49,8 +49,8 @@ function isUsable(coordinate: Coordinate, dimensions: number): boolean {
 /** Maintains the local coordinate from round-trip measurements. */
 export class CoordinateClient {
   readonly #random: Random;
-  readonly #origin: Coordinate;
-  #own: Coordinate;
+  readonly #origin: GossipCoordinate;
+  #own: GossipCoordinate;
   readonly #adjustments: number[] = Array.from({ length: ADJUSTMENT_WINDOW }, () => 0);
   #adjustmentAt = 0;
   /** The last round trips by member. */
@@ -59,18 +59,18 @@ export class CoordinateClient {
   resets = 0;
 
   /** @param start the initial coordinate, which also sets the number of dimensions. */
-  constructor(random: Random, start: Coordinate = origin(DIMENSIONS)) {
+  constructor(random: Random, start: GossipCoordinate = origin(DIMENSIONS)) {
     this.#random = random;
     this.#origin = origin(start.Vec.length);
     this.#own = start;
   }
 
-  get own(): Coordinate {
+  get own(): GossipCoordinate {
     return this.#own;
   }
 
   /** Applies a round trip of `rttS` seconds to member `name` at `other`. Returns false if the sample is invalid. */
-  update(name: string, other: Coordinate, rttS: number): boolean {
+  update(name: string, other: GossipCoordinate, rttS: number): boolean {
     if (!isUsable(other, this.#origin.Vec.length) || !(rttS >= 0 && rttS <= RTT_MAX_S)) return false;
     const filtered = this.#filter(name, rttS);
     this.#move(other, Math.max(ZERO, filtered));
@@ -102,7 +102,7 @@ export class CoordinateClient {
     return samples.toSorted((a, b) => a - b)[samples.length >> 1] as number;
   }
 
-  #move(other: Coordinate, rttS: number): void {
+  #move(other: GossipCoordinate, rttS: number): void {
     const estimate = estimatedRtt(this.#own, other);
     const wrongness = Math.abs(estimate - rttS) / rttS;
     const weight = this.#own.Error / Math.max(ZERO, this.#own.Error + other.Error);
@@ -111,7 +111,7 @@ export class CoordinateClient {
     this.#own = this.#pushed({ ...this.#own, Error: error }, MOVE_FACTOR * weight * (rttS - estimate), other);
   }
 
-  #adjust(other: Coordinate, rttS: number): void {
+  #adjust(other: GossipCoordinate, rttS: number): void {
     this.#adjustments[this.#adjustmentAt] = rttS - rawDistance(this.#own, other);
     this.#adjustmentAt = (this.#adjustmentAt + 1) % ADJUSTMENT_WINDOW;
     let sum = 0;
@@ -126,7 +126,7 @@ export class CoordinateClient {
   }
 
   /** Moves `from` away from `other` by `force` seconds. */
-  #pushed(from: Coordinate, force: number, other: Coordinate): Coordinate {
+  #pushed(from: GossipCoordinate, force: number, other: GossipCoordinate): GossipCoordinate {
     const away = from.Vec.map((x, i) => x - (other.Vec[i] as number));
     const apart = magnitudeOf(away);
     const unit = apart > ZERO ? away.map((x) => x * (1 / apart)) : this.#randomDirection();

@@ -1,7 +1,7 @@
 // The state of one member, shared by the modules in this folder. `Gossip` (gossip.ts) owns it and is the only entry
 // point. Probing, dissemination, membership and the rest are functions on this state.
 import { Random } from "../util/random.ts";
-import type { Admission } from "./admission.ts";
+import type { MemberAdmission } from "./admission.ts";
 import { Awareness } from "./local-health.ts";
 import { CoordinateClient } from "./coordinate.ts";
 import { EventBuffer } from "./event-buffer.ts";
@@ -12,7 +12,7 @@ import { retransmitLimit, suspicionTimeoutMs } from "./scaling.ts";
 import type {
   Alive,
   Digest,
-  DropReason,
+  GossipDropReason,
   GossipAnswer,
   GossipEffect,
   GossipOptions,
@@ -22,7 +22,7 @@ import type {
   Request,
   Update,
 } from "./types.ts";
-import type { Uplink, Conflict, Intent, JoinAttempt, Leaving, Probe } from "./pending-exchanges.ts";
+import type { Uplink, NameConflict, Intent, JoinAttempt, Leaving, Probe } from "./pending-exchanges.ts";
 import { type QueuedUpdate, UpdateQueue } from "./update-queue.ts";
 
 /** The purpose of a call, which determines how its reply is handled. */
@@ -47,12 +47,12 @@ export type Purpose =
   /** A spoke's first call to a candidate hub. */
   | { type: "change-hub"; uplink: Uplink; member: Member }
   /** Checks whether a rival for this member's name is alive. */
-  | { type: "verify"; conflict: Conflict }
+  | { type: "verify"; conflict: NameConflict }
   /** Asks which address holds this member's name. */
-  | { type: "vote"; conflict: Conflict };
+  | { type: "vote"; conflict: NameConflict };
 
 /** A call in flight. */
-export interface Call {
+export interface GossipCall {
   readonly purpose: Purpose;
   readonly sentMs: number;
   /** The updates that a reply will acknowledge. */
@@ -68,7 +68,7 @@ export class GossipCore {
   readonly table: MemberTable = new MemberTable();
   /** This member, as others see it. */
   readonly self: Member;
-  readonly admission: Admission;
+  readonly admission: MemberAdmission;
   readonly ring: ProbeRing;
   readonly queue: UpdateQueue;
   readonly awareness: Awareness;
@@ -96,12 +96,12 @@ export class GossipCore {
   /** Set if and only if this member is a spoke. */
   readonly uplink: Uplink | null;
   /** The unresolved conflict over this member's name, if any. */
-  conflict: Conflict | null = null;
+  conflict: NameConflict | null = null;
   /** How many `alive` updates under this member's name have contradicted its own state. */
   contradictions = 0;
   /** The number of probes in flight on behalf of other members. */
   relays = 0;
-  readonly calls: Map<number, Call> = new Map<number, Call>();
+  readonly calls: Map<number, GossipCall> = new Map<number, GossipCall>();
   #lastCall = 0;
 
   /** When each timer fires next. Infinity means that it is off. */
@@ -119,7 +119,7 @@ export class GossipCore {
   /** The `alive` updates to add to the reply, because the sender made outdated accusations against those members. */
   missed: Alive[] = [];
   readonly accepted: Record<"alive" | "suspect" | "dead", number> = { alive: 0, suspect: 0, dead: 0 };
-  readonly dropped: Record<DropReason, number> = {
+  readonly dropped: Record<GossipDropReason, number> = {
     malformed: 0,
     stale: 0,
     "unknown-member": 0,
@@ -160,7 +160,7 @@ export class GossipCore {
     return suspicionTimeoutMs(this.timings.suspicionMult, this.table.reachable, this.timings.probeIntervalMs);
   }
 
-  drop(reason: DropReason): void {
+  drop(reason: GossipDropReason): void {
     this.dropped[reason] += 1;
   }
 

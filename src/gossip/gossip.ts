@@ -6,7 +6,7 @@ import type { Veto } from "./admission.ts";
 import { isAllowedAddress } from "./admission.ts";
 import { heardSpoke, onHubAnswer, onHubMissed, onHubTimeout, onSpokeTimeout, setHub } from "./hub-and-spoke.ts";
 import { onVerified, onVote } from "./name-conflict.ts";
-import type { Call } from "./core.ts";
+import type { GossipCall } from "./core.ts";
 import { GossipCore } from "./core.ts";
 import { forceLeave } from "./join-leave-intents.ts";
 import { onJoin, onJoinAnswer } from "./join.ts";
@@ -24,8 +24,8 @@ import { answerUpdates, onGossipTimeout } from "./spreading.ts";
 import { noteStall } from "./stall.ts";
 import type {
   GossipAnswer,
-  Coordinate,
-  DropReason,
+  GossipCoordinate,
+  GossipDropReason,
   FailureReason,
   GossipEffect,
   GossipInput,
@@ -35,7 +35,7 @@ import type {
   PoolState,
   QueueDepths,
   RefusalReason,
-  RejectReason,
+  GossipRejectReason,
   Request,
   Tags,
   Update,
@@ -128,12 +128,12 @@ export class Gossip {
     core.emitMember("join", core.self);
   }
 
-  #settle(ref: number, isDone: boolean, reason: RejectReason): void {
+  #settle(ref: number, isDone: boolean, reason: GossipRejectReason): void {
     if (isDone) this.#core.emit({ type: "done", ref });
     else this.#reject(ref, reason);
   }
 
-  #reject(ref: number, reason: RejectReason): void {
+  #reject(ref: number, reason: GossipRejectReason): void {
     this.#core.emit({ type: "rejected", ref, reason });
   }
 
@@ -199,7 +199,7 @@ export class Gossip {
     }
   }
 
-  #refuse(id: number, reason: RefusalReason & DropReason, text: string): void {
+  #refuse(id: number, reason: RefusalReason & GossipDropReason, text: string): void {
     this.#core.drop(reason);
     this.#core.respond(id, { type: "refused", reason, text });
   }
@@ -255,7 +255,7 @@ export class Gossip {
   }
 
   /** Handles the end of a call, with either `answer` or `failure`. */
-  #answered({ purpose }: Call, answer: GossipAnswer | null, failure: FailureReason | null): void {
+  #answered({ purpose }: GossipCall, answer: GossipAnswer | null, failure: FailureReason | null): void {
     const core = this.#core;
     switch (purpose.type) {
       case "probe":
@@ -292,7 +292,7 @@ export class Gossip {
   }
 
   #pulled(
-    purpose: Call["purpose"] & { type: "push-pull" },
+    purpose: GossipCall["purpose"] & { type: "push-pull" },
     answer: GossipAnswer | null,
     failure: FailureReason | null,
   ): void {
@@ -310,7 +310,7 @@ export class Gossip {
     else onJoinAnswer(core, join, { address, reason: failure ?? "malformed", text: "" });
   }
 
-  #compared({ address, digest }: Call["purpose"] & { type: "digest" }, answer: GossipAnswer | null): void {
+  #compared({ address, digest }: GossipCall["purpose"] & { type: "digest" }, answer: GossipAnswer | null): void {
     const core = this.#core;
     if (answer?.type === "refused") return exchangeAll(core, address);
     if (answer?.type !== "digest-answer" || answer.from !== digest.target) return;
@@ -318,7 +318,7 @@ export class Gossip {
   }
 
   /** Updates the coordinates from a probe's round trip. */
-  #measure({ purpose, sentMs }: Call, answer: GossipAnswer & { type: "ack" }, rttMs: number | undefined): void {
+  #measure({ purpose, sentMs }: GossipCall, answer: GossipAnswer & { type: "ack" }, rttMs: number | undefined): void {
     const core = this.#core;
     assert(purpose.type === "probe", "only direct probes are measured");
     const { member } = purpose.probe;
@@ -429,7 +429,7 @@ export class Gossip {
     return this.#core.queue.depths;
   }
   /** This member's network coordinate, or null if coordinates are disabled. */
-  get coordinate(): Coordinate | null {
+  get coordinate(): GossipCoordinate | null {
     return this.#core.coordinates?.own ?? null;
   }
   /** How many times the coordinate diverged and was reset. */
@@ -441,7 +441,7 @@ export class Gossip {
     return this.#core.leaving?.phase === "left";
   }
   /** Counts of dropped messages, updates and inputs since the start, by reason. */
-  get dropped(): Readonly<Record<DropReason, number>> {
+  get dropped(): Readonly<Record<GossipDropReason, number>> {
     return this.#core.dropped;
   }
 
@@ -457,7 +457,7 @@ export class Gossip {
   }
 
   /** A member's coordinate as of its last probe reply, or the current one for this member. */
-  coordinateOf(name: string): Coordinate | null {
+  coordinateOf(name: string): GossipCoordinate | null {
     if (name === this.#core.name) return this.coordinate;
     return this.#core.table.get(name)?.coordinate ?? null;
   }

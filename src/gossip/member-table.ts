@@ -2,7 +2,7 @@
 import type { Random } from "../util/random.ts";
 import type { Outbox } from "./spoke-outbox.ts";
 import type { Suspicion } from "./suspicion.ts";
-import type { Coordinate, MemberRecord, MemberState, MemberStatus, MemberView } from "./types.ts";
+import type { GossipCoordinate, MemberRecord, MemberState, MemberStatus, MemberView } from "./types.ts";
 
 /** The local state of one member. Updated mainly by membership.ts, join-leave-intents.ts and hub-and-spoke.ts. */
 export interface Member {
@@ -22,7 +22,7 @@ export interface Member {
   /** Remove the member as soon as it has left. */
   prune: boolean;
   /** Its coordinate as of its last probe reply. */
-  coordinate: Coordinate | null;
+  coordinate: GossipCoordinate | null;
   /** Pending updates, if it is a spoke of this hub. Otherwise null. */
   outbox: Outbox | null;
   /** When a conflict over its name was last reported, if ever. */

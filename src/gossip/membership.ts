@@ -10,7 +10,7 @@ import { isSpoke, isReachable } from "./member-table.ts";
 import { Outbox } from "./spoke-outbox.ts";
 import { broadcast, broadcastArrival, tell } from "./spreading.ts";
 import { Suspicion } from "./suspicion.ts";
-import type { Alive, Dead, MemberRecord, Suspect, Tags, Versions } from "./types.ts";
+import type { Alive, Dead, MemberRecord, Suspect, Tags, ProtocolVersions } from "./types.ts";
 
 /** Maximum pending updates per spoke. */
 const OUTBOX_DEPTH = 1024;
@@ -24,8 +24,8 @@ function sameTags(a: Tags, b: Tags): boolean {
   return names.length === Object.keys(b).length && names.every((name) => Object.hasOwn(b, name) && a[name] === b[name]);
 }
 
-function sameVersions(a: Versions, b: Versions): boolean {
-  return (Object.keys(a) as (keyof Versions)[]).every((key) => a[key] === b[key]);
+function sameVersions(a: ProtocolVersions, b: ProtocolVersions): boolean {
+  return (Object.keys(a) as (keyof ProtocolVersions)[]).every((key) => a[key] === b[key]);
 }
 
 /** True if two records of a member are equal. */

@@ -8,14 +8,14 @@ import { NAME_LENGTH_MAX } from "./options.ts";
 import { tagsSize, textSize } from "./update-size.ts";
 import type {
   GossipAnswer,
-  Coordinate,
+  GossipCoordinate,
   GossipLimits,
   MemberRecord,
   MemberRow,
   PoolState,
   Request,
   Update,
-  Versions,
+  ProtocolVersions,
 } from "./types.ts";
 
 const ADDRESS_LENGTH_MAX = 300;
@@ -35,7 +35,7 @@ function isTime(value: unknown): boolean {
   return isCount(value) && value <= LAMPORT_TIME_MAX;
 }
 
-function isVersions(value: Versions): boolean {
+function isVersions(value: ProtocolVersions): boolean {
   if (!isObject(value)) return false;
   return (
     isCount(value.protocolMin) &&
@@ -153,7 +153,7 @@ export function isRequest(message: Request, limits: GossipLimits): boolean {
 }
 
 /** True if all components are finite numbers. */
-function isCoordinate(value: Coordinate): boolean {
+function isCoordinate(value: GossipCoordinate): boolean {
   if (!isObject(value) || !Array.isArray(value.Vec)) return false;
   return [...value.Vec, value.Error, value.Adjustment, value.Height].every((part) => Number.isFinite(part));
 }

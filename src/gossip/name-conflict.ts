@@ -6,7 +6,7 @@ import { incarnationAfter } from "./incarnation.ts";
 import { isSpoke, isReachable, type Member } from "./member-table.ts";
 import { broadcast } from "./spreading.ts";
 import type { GossipAnswer } from "./types.ts";
-import type { Conflict } from "./pending-exchanges.ts";
+import type { NameConflict } from "./pending-exchanges.ts";
 
 /** The maximum number of members asked to vote. */
 const VOTERS_MAX = 16;
@@ -24,7 +24,7 @@ export function reportConflict(core: GossipCore, known: Member, otherAddress: st
 }
 
 /** Starts a vote if the rival replied to the ping. Otherwise keeps the name and announces that to the pool. */
-export function onVerified(core: GossipCore, conflict: Conflict, answer: GossipAnswer | null): void {
+export function onVerified(core: GossipCore, conflict: NameConflict, answer: GossipAnswer | null): void {
   if (answer === null || answer.type !== "ack" || answer.from !== core.name) {
     core.conflict = null;
     if (core.leaving !== null) return;
@@ -46,7 +46,7 @@ export function onVerified(core: GossipCore, conflict: Conflict, answer: GossipA
 }
 
 /** Counts one vote. `answer` is null if the call failed. */
-export function onVote(core: GossipCore, conflict: Conflict, answer: GossipAnswer | null): void {
+export function onVote(core: GossipCore, conflict: NameConflict, answer: GossipAnswer | null): void {
   conflict.open -= 1;
   if (answer?.type === "holder") {
     if (answer.address === conflict.otherAddress) conflict.forOther += 1;

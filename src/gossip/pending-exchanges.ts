@@ -16,7 +16,7 @@ export interface Uplink {
 }
 
 /** A conflict over this member's own name. */
-export interface Conflict {
+export interface NameConflict {
   readonly otherAddress: string;
   readonly incarnation: number;
   open: number;

@@ -11,7 +11,7 @@ import type { IpNetwork } from "../util/ip-address.ts";
 export type Tags = Readonly<Record<string, string>>;
 
 /** The supported and current versions of the protocol and of the application on top of it (the delegate). */
-export interface Versions {
+export interface ProtocolVersions {
   readonly protocolMin: number;
   readonly protocolMax: number;
   readonly protocolCurrent: number;
@@ -29,7 +29,7 @@ export interface MemberRecord {
   /** The name of a spoke's hub. Null for other members. */
   readonly hub: string | null;
   readonly tags: Tags;
-  readonly versions: Versions;
+  readonly versions: ProtocolVersions;
 }
 
 /** SWIM's three member states, plus `left` for a graceful leave. */
@@ -39,7 +39,7 @@ export type MemberState = "alive" | "suspect" | "dead" | "left";
 export type MemberStatus = "alive" | "leaving" | "left" | "failed";
 
 /** A network coordinate in seconds (Vivaldi with heights, Serf's form). */
-export interface Coordinate {
+export interface GossipCoordinate {
   readonly Vec: readonly number[];
   readonly Error: number;
   readonly Adjustment: number;
@@ -52,7 +52,7 @@ export interface MemberView {
   readonly address: string;
   readonly hub: string | null;
   readonly tags: Tags;
-  readonly versions: Versions;
+  readonly versions: ProtocolVersions;
   readonly status: MemberStatus;
   readonly incarnation: number;
 }
@@ -175,7 +175,7 @@ export interface Ack {
   from: string;
   updates: readonly Update[];
   /** The responder's coordinate. Null in a relayed reply. */
-  coordinate: Coordinate | null;
+  coordinate: GossipCoordinate | null;
   /** The sequence number of the `updates` sent to a spoke, which echoes it as `received`. 0 for other members. */
   sequence: number;
 }
@@ -203,25 +203,25 @@ export interface DigestAnswer {
 }
 
 /** The reply to `who-holds`. */
-export interface Holder {
+export interface NameHolder {
   type: "holder";
   from: string;
   /** The address of the live member with that name, or null if none is known. */
   address: string | null;
 }
 
-/** Why a request is refused. Some of these are also a `DropReason`. */
+/** Why a request is refused. Some of these are also a `GossipDropReason`. */
 export type RefusalReason = "malformed" | "wrong-target" | "vetoed" | "protocol" | "address" | "left";
 
 /** A refusal, with a human-readable `text`. */
-export interface Refused {
+export interface GossipRefusal {
   type: "refused";
   reason: RefusalReason;
   text: string;
 }
 
 /** A reply to a `Request`. */
-export type GossipAnswer = Ack | Nack | PushPullAnswer | DigestAnswer | Holder | Refused;
+export type GossipAnswer = Ack | Nack | PushPullAnswer | DigestAnswer | NameHolder | GossipRefusal;
 
 /** One row of `PoolState`. */
 export interface MemberRow {
@@ -346,7 +346,7 @@ export interface GossipOptions {
   /** The advertised address. Empty for a spoke. */
   address: string;
   tags: Tags;
-  versions: Versions;
+  versions: ProtocolVersions;
   /** The random seed. It must differ in every process. */
   seed: number;
   timings: GossipTimings;
@@ -412,7 +412,7 @@ export type GossipInput =
 export type MemberEventKind = "join" | "leave" | "failed" | "update" | "reap";
 
 /** Why an input from the host was rejected. */
-export type RejectReason =
+export type GossipRejectReason =
   /** No member of that name. */
   | "unknown-member"
   /** More bytes than `limits` allow. */
@@ -441,7 +441,7 @@ export type GossipEffect =
   /** The leave was broadcast and has had time to propagate. The host should stop. */
   | { type: "left" }
   | { type: "done"; ref: number }
-  | { type: "rejected"; ref: number; reason: RejectReason }
+  | { type: "rejected"; ref: number; reason: GossipRejectReason }
   /** Two members claim one name. `address` belongs to the one already known. */
   | { type: "name-conflict"; name: string; address: string; otherAddress: string }
   /** Another live member won the conflict over this member's name. The host should stop. */
@@ -450,7 +450,7 @@ export type GossipEffect =
 // ----------------------------------------------------------------------------------------------------------- status
 
 /** Why a message, update or input was dropped. */
-export type DropReason =
+export type GossipDropReason =
   /** It has a shape or values that no correct member sends. */
   | "malformed"
   /** A duplicate or outdated update. Most gossip is stale. */

@@ -12,10 +12,10 @@ const TURN_BYTES = 256 * 1024;
 export const STEP_BYTES: number = 64 * 1024;
 
 /** Call it after each step, with the bytes that the step handled. It resolves when the next step may run. */
-export type Pace = (bytes: number) => Promise<void> | void;
+export type PaceStep = (bytes: number) => Promise<void> | void;
 
 /** Paces one piece of work. All such work shares the turns of one token, so ten snapshots delay others like one. */
-export function pacer(timers: Timers): Pace {
+export function pacer(timers: Timers): PaceStep {
   let spentBytes = 0;
   let endMs = timers.now + TURN_MS;
   return (bytes) => {
@@ -29,7 +29,7 @@ export function pacer(timers: Timers): Pace {
 export async function pushInTurns(
   decoder: { push(chunk: Uint8Array): void },
   bytes: Chunks,
-  pace: Pace,
+  pace: PaceStep,
 ): Promise<void> {
   for await (const slice of slicesOf(bytes, STEP_BYTES)) {
     decoder.push(slice);

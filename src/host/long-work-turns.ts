@@ -17,7 +17,7 @@ const SLOW_MS = 100;
 export const PLACE_KIB = 512;
 
 /** Whose work it is, and how to learn that nobody waits for it any more. */
-export interface Owner {
+export interface WorkOwner {
   readonly token: string;
   /** The route or the endpoint, for the log. */
   readonly name?: string;
@@ -90,7 +90,7 @@ export class TurnScheduler {
   }
 
   /** Does the work, starting in the next turn. If the client goes away, the work stops and nothing is settled. */
-  run<T>(work: Work<T>, { token, name = "", onGone }: Owner): Promise<T> {
+  run<T>(work: Work<T>, { token, name = "", onGone }: WorkOwner): Promise<T> {
     return new Promise((resolve, reject) => {
       const job: Job = { work, name, resolve, reject };
       this.#add(token, job);
@@ -104,7 +104,7 @@ export class TurnScheduler {
    * @param shared is the same for all who share the work.
    * @throws OperationalError `rate-limited`
    */
-  runIn<T>(places: WorkPlaces, shared: object, work: Work<T>, owner: Owner): Promise<T> {
+  runIn<T>(places: WorkPlaces, shared: object, work: Work<T>, owner: WorkOwner): Promise<T> {
     const { token, name = "", onGone } = owner;
     return new Promise((resolve, reject) => {
       const job: Job = { work, name, resolve, reject };

@@ -5,14 +5,14 @@ import type { Platform } from "../platform.ts";
 import type { Timer, Timers } from "./timers.ts";
 
 /** The contract of every machine: synchronous, no I/O, no clock, no global randomness. */
-export interface Machine<Input, Effect> {
+export interface StateMachine<Input, Effect> {
   step(now: number, input: Input): Effect[];
   /** When the next `timeout` input is due. Null if none is needed. */
   readonly deadline: number | null;
 }
 
 export interface MachineHostOptions<Input, Effect> {
-  machine: Machine<Input, Effect>;
+  machine: StateMachine<Input, Effect>;
   platform: Pick<Platform, "now">;
   timers: Timers;
   /** The input to dispatch at the deadline. */

@@ -32,7 +32,7 @@ import {
 import type { HttpRequest } from "./request.ts";
 import { logged, shownTarget } from "./request-log.ts";
 import { RouteMetrics } from "./route-metrics.ts";
-import type { Method, RouteRow } from "./route-table.ts";
+import type { RouteMethod, RouteRow } from "./route-table.ts";
 import { routerOf } from "./router.ts";
 import { canonicalTarget, collapsedTarget, decodeTail, pathOf, Retargeted } from "./canonical-path.ts";
 import { WebRequest } from "./web-request.ts";
@@ -285,7 +285,7 @@ type Serve = (request: HttpRequest) => Reply | Promise<Reply>;
 /** The routes of one path. Most agents use few, so `serve` and its metrics are built for the first request. */
 interface PathRoutes {
   readonly path: string;
-  readonly methods: Map<Method, RouteRow>;
+  readonly methods: Map<RouteMethod, RouteRow>;
   serve: Serve | null;
 }
 

@@ -51,11 +51,11 @@ export class HttpCaller implements Caller {
 }
 
 /** Who sends a request, and where to. */
-export interface Sender extends Pick<Origin, "token" | "datacenter"> {
+export interface BodySender extends Pick<Origin, "token" | "datacenter"> {
   readonly caller: HttpCaller;
 }
 
-interface Upload extends Sender {
+interface Upload extends BodySender {
   /** Its length, or the most that it may have. */
   bytes: number;
   readonly read: () => Promise<Uint8Array>;
@@ -110,7 +110,7 @@ export class RequestBodies implements HeaderRoom {
   }
 
   /** As `HttpRequest.body`. @throws OperationalError `rate-limited` if the body has no memory even to wait in. */
-  read(sender: Sender, limitBytes: number): Promise<Uint8Array> {
+  read(sender: BodySender, limitBytes: number): Promise<Uint8Array> {
     const { request } = sender.caller;
     const declared = Number(request.header("content-length") ?? Number.NaN);
     const whole = (): Promise<Uint8Array> => request.body(limitBytes);
@@ -123,7 +123,7 @@ export class RequestBodies implements HeaderRoom {
    * hides behind the body. That one must not land afterwards.
    * @param isPrefix the write covers all paths that begin with its own
    */
-  overtake(sender: Sender, arrivedMs: number, isPrefix: boolean): void {
+  overtake(sender: BodySender, arrivedMs: number, isPrefix: boolean): void {
     if (this.#delayed.size === 0) return;
     const path = pathOf(sender.caller.request.target);
     for (const upload of this.#delayed) {
@@ -156,7 +156,7 @@ export class RequestBodies implements HeaderRoom {
   }
 
   /** Most bodies without a length are small, and must not wait. */
-  async #readUnsized(sender: Sender, limitBytes: number): Promise<Uint8Array> {
+  async #readUnsized(sender: BodySender, limitBytes: number): Promise<Uint8Array> {
     const { caller } = sender;
     const stream = caller.request.chunks?.(limitBytes);
     if (stream === undefined) return await caller.request.body(limitBytes);
@@ -192,7 +192,7 @@ export class RequestBodies implements HeaderRoom {
     this.#wait(upload);
   }
 
-  #reserve(sender: Sender, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+  #reserve(sender: BodySender, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const upload = this.#begin(sender, bytes, read);
     this.#wait(upload);
     // A body that is here already takes no more steps than a small one, which could otherwise pass it.
@@ -200,7 +200,7 @@ export class RequestBodies implements HeaderRoom {
     return isHere ? read() : upload.body.promise;
   }
 
-  #begin({ caller, token, datacenter }: Sender, bytes: number, read: () => Promise<Uint8Array>): Upload {
+  #begin({ caller, token, datacenter }: BodySender, bytes: number, read: () => Promise<Uint8Array>): Upload {
     const upload = {
       caller,
       token,

@@ -7,12 +7,12 @@ import type { GuardedFeature } from "./gateway-guard.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
-import type { Watch } from "./watch/routes.ts";
+import type { WatchRoute } from "./watch/routes.ts";
 
 /** What the core or a feature serves. */
 export interface Api {
   readonly routes?: readonly RouteRow[];
-  readonly watches?: readonly Watch[];
+  readonly watches?: readonly WatchRoute[];
   /** The queries, commands and actions that other agents may call by name. Each replaces an earlier one of its name. */
   readonly endpoints?: readonly AnyEndpoint[];
   /** The actions that any member of the LAN pool may call on any other. They return nothing. */

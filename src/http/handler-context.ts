@@ -18,7 +18,7 @@ import {
   unshared,
   wholeAnswer,
 } from "../rpc/answer.ts";
-import { failsIfGone, newRequest, type Origin, type Source } from "../rpc/request.ts";
+import { failsIfGone, newRequest, type Origin, type RequestSource } from "../rpc/request.ts";
 import type { Route } from "../rpc/route.ts";
 import { bodyTooLarge, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
@@ -32,7 +32,7 @@ import type { RequestBodies, HttpCaller } from "./body-budget.ts";
 import { BODY_BYTES_MAX } from "./body-limits.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./error-replies.ts";
-import type { IdempotentWrite, Send } from "./idempotent-write.ts";
+import type { IdempotentWrite, SendCommand } from "./idempotent-write.ts";
 import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
 import { inParts, isTooLarge, requireRoom } from "./large-value.ts";
@@ -123,7 +123,7 @@ export class Context implements Origin {
     return this.query.text === "" ? "" : (this.query.get("datacenter") ?? this.query.get("dc") ?? "");
   }
 
-  get source(): Source {
+  get source(): RequestSource {
     return this.request;
   }
 
@@ -206,7 +206,7 @@ export class Context implements Origin {
     endpoint: QueryEndpoint<A, R>,
     args: A,
     encoding: Encoding<R>,
-    options: ReadOptions = {},
+    options: HandlerReadOptions = {},
   ): Reply | Promise<Reply> {
     const paged = (asked: QueryOptions): QueryOptions =>
       asked.cache === undefined && endpoint.list === encoding.list ? { ...asked, takesRest: true } : asked;
@@ -217,7 +217,7 @@ export class Context implements Origin {
   readFrom<R>(
     ask: (options: QueryOptions) => Answer<R> | Promise<Answer<R>>,
     encoding: Encoding<R>,
-    options: ReadOptions = {},
+    options: HandlerReadOptions = {},
   ): Reply | Promise<Reply> {
     const queryOptions = this.#readOptions(options);
     try {
@@ -234,7 +234,7 @@ export class Context implements Origin {
   }
 
   /** Runs a query endpoint and replies with its value as JSON. */
-  readJson<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: ReadOptions = {}): Reply | Promise<Reply> {
+  readJson<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: HandlerReadOptions = {}): Reply | Promise<Reply> {
     return this.read(endpoint, args, asIs(this.pretty), options);
   }
 
@@ -273,7 +273,7 @@ export class Context implements Origin {
     const isPrefix = this.request.method === "DELETE" && this.query.has("recurse");
     if (this.tail !== "" || isPrefix) this.api.bodies.overtake(this, this.startedMs, isPrefix);
     if (this.idempotency === null) return this.target.command(newRequest(endpoint, args, this, read));
-    const send: Send = (sent, given) => this.target.command(newRequest(sent, given, this, read));
+    const send: SendCommand = (sent, given) => this.target.command(newRequest(sent, given, this, read));
     return this.idempotency.run(
       send,
       endpoint,
@@ -286,7 +286,7 @@ export class Context implements Origin {
   /** Like `command`, but a non-empty `datacenter` from the body overrides the query string. */
   commandIn<A, R>(datacenter: string, endpoint: CommandEndpoint<A, R>, args: A): R | Promise<R> {
     const origin = this.originIn(datacenter || this.datacenter);
-    const send: Send = (sent, given) => this.agent.route.command(newRequest(sent, given, origin));
+    const send: SendCommand = (sent, given) => this.agent.route.command(newRequest(sent, given, origin));
     return this.idempotency?.run(send, endpoint, args, this.#body, 0) ?? send(endpoint, args);
   }
 
@@ -301,7 +301,7 @@ export class Context implements Origin {
   }
 
   /** The query options, including cache use. @throws OperationalError with Consul's message. */
-  #readOptions({ effectiveConsistency, cacheControl }: ReadOptions): QueryOptions {
+  #readOptions({ effectiveConsistency, cacheControl }: HandlerReadOptions): QueryOptions {
     const options = { ...this.queryOptions(), asConsul: waitKindOf(this.query) };
     if (effectiveConsistency !== true || !this.#isCached) return options;
     const use = cacheUse(this.request.header("cache-control"));
@@ -330,7 +330,7 @@ export class Context implements Origin {
     answer: Answer<R>,
     encoding: Encoding<R>,
     asked: QueryOptions,
-    options: ReadOptions,
+    options: HandlerReadOptions,
   ): Reply | Promise<Reply> {
     const { read, encodings } = answer.shared;
     const wasAsked = encodings.size > 0;
@@ -362,7 +362,7 @@ export class Context implements Origin {
     answer: Answer<R>,
     encoding: Encoding<R>,
     asked: QueryOptions,
-    options: ReadOptions,
+    options: HandlerReadOptions,
     wasAsked: boolean,
   ): Reply {
     const plain = this.#plain(answer, encoding, asked, options);
@@ -375,7 +375,7 @@ export class Context implements Origin {
     return { status: plain.status, body: plain.body, headers: [...plain.headers, WAIT_INDEX_HEADER, index] };
   }
 
-  #plain<R>(answer: Answer<R>, encoding: Encoding<R>, asked: QueryOptions, options: ReadOptions): Reply {
+  #plain<R>(answer: Answer<R>, encoding: Encoding<R>, asked: QueryOptions, options: HandlerReadOptions): Reply {
     const consistency = answer.consistency ?? asked.consistency;
     const effective = options.effectiveConsistency ?? false;
     if (!answer.knownLeader || options.shared === false)
@@ -412,7 +412,7 @@ export class Context implements Origin {
 /** Adds zeroed read headers when an endpoint refuses a read, for example for a bad filter or an unknown query. */
 function refusedRead(
   error: unknown,
-  { effectiveConsistency, headersIfDenied = effectiveConsistency }: ReadOptions,
+  { effectiveConsistency, headersIfDenied = effectiveConsistency }: HandlerReadOptions,
 ): never {
   if (!(error instanceof OperationalError)) throw error;
   if (error.code === "refused" || error.code === "not-found" || (error.code === "permission-denied" && headersIfDenied))
@@ -420,7 +420,7 @@ function refusedRead(
   throw error;
 }
 
-export interface ReadOptions {
+export interface HandlerReadOptions {
   /** Report the consistency mode that was used, as catalog, health and prepared query routes do. */
   readonly effectiveConsistency?: boolean;
   /** Send the read headers with a 403 too. On by default if `effectiveConsistency` is set. */

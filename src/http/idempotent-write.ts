@@ -44,7 +44,7 @@ export class StrictRequest extends Retargeted {
 }
 
 /** Runs a command for the request. */
-export type Send = <A, R>(endpoint: CommandEndpoint<A, R>, args: A) => R | Promise<R>;
+export type SendCommand = <A, R>(endpoint: CommandEndpoint<A, R>, args: A) => R | Promise<R>;
 
 /** The key of one request, and what has become of it. */
 export class IdempotentWrite {
@@ -95,7 +95,7 @@ export class IdempotentWrite {
    * @param ageMs the time since the request arrived
    */
   async run<A, R>(
-    send: Send,
+    send: SendCommand,
     endpoint: CommandEndpoint<A, R>,
     args: A,
     body: Promise<Uint8Array> | null,

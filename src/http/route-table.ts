@@ -2,10 +2,10 @@
 import type { Context } from "./handler-context.ts";
 import type { Reply } from "./reply.ts";
 
-export type Method = "GET" | "PUT" | "POST" | "DELETE";
+export type RouteMethod = "GET" | "PUT" | "POST" | "DELETE";
 
 export interface RouteRow {
-  readonly method: Method;
+  readonly method: RouteMethod;
   /** A path that ends in `/*` matches everything below it, and the remainder is the route's argument. */
   readonly path: string;
   /** The name of the argument, for paths that end in `/*`. */

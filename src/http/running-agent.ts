@@ -3,7 +3,7 @@ import { memberMaintenance } from "../agent/actions/remote-maintenance.ts";
 import type { CoreOptions } from "../agent/agent-options.ts";
 import { Agent } from "../agent/agent.ts";
 import type { PoolConstructors } from "../agent/pool/pool-constructors.ts";
-import type { Role } from "../agent/role.ts";
+import type { AgentRole } from "../agent/role.ts";
 import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import { ConfiguredWatches } from "../agent/watch/watches.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
@@ -71,7 +71,7 @@ const loadClientRole = lazy(() => import("../agent/client-role.ts"));
 async function roleMaker(
   { config, bootstrap }: CoreOptions,
   pools: PoolConstructors | null,
-): Promise<(agent: Agent) => Role> {
+): Promise<(agent: Agent) => AgentRole> {
   if (!config.server) {
     const { ClientRole } = await loadClientRole();
     return (agent) => new ClientRole(agent);

@@ -1,6 +1,6 @@
 // Advances the leader's commit index (thesis §3.6.2) and acts on the result.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { beginReadRound } from "./read-index.ts";
 import { sendEntries, sendHeartbeat } from "./sending.ts";
@@ -14,7 +14,7 @@ const matchOf = (progress: Progress): number => (progress.state === "lost" ? 0 :
  * current term commit by counting, and earlier ones commit with them (Figure 8 of the Raft paper). The caller must then
  * notify the followers (`noticeCommit`), unless the leader has stepped down.
  */
-export function advanceCommit(core: RaftCore, lead: Leadership): void {
+export function advanceCommit(core: RaftCore, lead: LeaderState): void {
   const index = lead.reached(core, core.persistence.stableIndex, matchOf);
   if (index <= core.commitIndex || core.log.termAt(index) !== core.term) return;
   const isFirst = core.commitIndex < lead.termStart;
@@ -26,7 +26,7 @@ export function advanceCommit(core: RaftCore, lead: Leadership): void {
 }
 
 /** Once a configuration commits, notifies and drops removed servers. A removed leader steps down (§4.2.2). */
-function settleMembership(core: RaftCore, lead: Leadership): void {
+function settleMembership(core: RaftCore, lead: LeaderState): void {
   for (const progress of lead.progress.values()) {
     if (progress.leavingIndex === 0) continue;
     sendEntries(core, lead, progress);

@@ -3,17 +3,17 @@
 // restores the previous configuration.
 import { assert } from "../util/assert.ts";
 import { text, utf8 } from "../util/bytes.ts";
-import type { Configuration, ConfigurationChange, Server } from "./types.ts";
+import type { Configuration, ConfigurationChange, GroupServer } from "./types.ts";
 
 /** The empty configuration, used before bootstrap. */
 export const NO_SERVERS: Configuration = { servers: [] };
 
 /** Strips other fields, so that equal configurations have equal bytes. */
-const plain = ({ id, address, voter, witness }: Server): Server =>
+const plain = ({ id, address, voter, witness }: GroupServer): GroupServer =>
   witness === true ? { id, address, voter, witness } : { id, address, voter };
 
 /** Sorts the servers by id. @throws AssertionError if an id is empty or duplicated. */
-export function makeConfiguration(servers: readonly Server[], cluster?: string): Configuration {
+export function makeConfiguration(servers: readonly GroupServer[], cluster?: string): Configuration {
   const sorted = servers.map(plain);
   sorted.sort((a, b) => (a.id < b.id ? -1 : 1));
   sorted.forEach((server, i) => assert(server.id !== "" && server.id !== sorted[i - 1]?.id, "server ids must differ"));
@@ -57,7 +57,7 @@ export function isConfiguration(value: unknown): value is Configuration {
 }
 
 /** Finds a server by id. */
-export function findServer(configuration: Configuration, id: string): Server | undefined {
+export function findServer(configuration: Configuration, id: string): GroupServer | undefined {
   return configuration.servers.find((server) => server.id === id);
 }
 
@@ -75,7 +75,7 @@ export function applyChange(configuration: Configuration, change: ConfigurationC
   const { servers, cluster } = configuration;
   const server = findServer(configuration, change.id);
   const others = servers.filter((other) => other !== server);
-  const changed = (next: readonly Server[]): Configuration | null =>
+  const changed = (next: readonly GroupServer[]): Configuration | null =>
     next.some((one) => one.voter && one.witness !== true) ? makeConfiguration(next, cluster) : null;
   switch (change.kind) {
     case "add":
@@ -95,7 +95,7 @@ export function applyChange(configuration: Configuration, change: ConfigurationC
   }
 }
 
-const asAdded = ({ id, witness }: { id: string; witness?: true }): Pick<Server, "id" | "witness"> =>
+const asAdded = ({ id, witness }: { id: string; witness?: true }): Pick<GroupServer, "id" | "witness"> =>
   witness === true ? { id, witness } : { id };
 
 /** A configuration and the index of the entry it came from (0: bootstrap has not happened). */

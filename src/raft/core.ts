@@ -3,13 +3,13 @@
 import { assert } from "../util/assert.ts";
 import { Random } from "../util/random.ts";
 import { ConfigurationHistory, findServer, isVoter, NO_SERVERS } from "./configuration.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import { Log } from "./log.ts";
 import { Persistence } from "./persistence.ts";
 import type { VoteTally } from "./quorum.ts";
 import type {
   Configuration,
-  DropReason,
+  RaftDropReason,
   Entry,
   Message,
   RaftEffect,
@@ -46,9 +46,9 @@ export class RaftCore {
   /** The votes of the current election or pre-election. */
   votes: VoteTally | null = null;
   /** Set if and only if this server is the leader. */
-  leadership: Leadership | null = null;
+  leadership: LeaderState | null = null;
   /** Not part of `leadership`, because the transfer is still tracked after this server steps down. */
-  transfer: Transfer | null = null;
+  transfer: LeadershipTransfer | null = null;
 
   /** When this server will campaign, if it is a voter and hears from no leader. */
   electionDeadlineMs: number = Infinity;
@@ -64,13 +64,13 @@ export class RaftCore {
   /** No vote is granted before this time, except in a transfer. The leader's lease depends on this promise. */
   promiseUntilMs: number = -Infinity;
   /** The latest silence of each peer that this server has waited for in its present role. */
-  readonly silences: Map<string, Silence> = new Map();
+  readonly silences: Map<string, PeerSilence> = new Map();
   /** What the distance of each peer adds to its timeouts, and what the leader has announced of that (distance.ts). */
   readonly slacks: Map<string, number> = new Map();
   leaderSlackMs = 0;
 
   effects: RaftEffect[] = [];
-  readonly dropped: Record<DropReason, number> = {
+  readonly dropped: Record<RaftDropReason, number> = {
     stale: 0,
     malformed: 0,
     "unknown-peer": 0,
@@ -141,7 +141,7 @@ export class RaftCore {
     return this.members.voters.length === 1 && this.members.voters[0] === this.id;
   }
 
-  drop(reason: DropReason): void {
+  drop(reason: RaftDropReason): void {
     this.dropped[reason] += 1;
   }
 
@@ -192,7 +192,7 @@ export class RaftCore {
 }
 
 /** What is known about one stretch of a peer's silence (grace-period.ts). */
-export interface Silence {
+export interface PeerSilence {
   /** When the peer was last heard. Hearing it again ends this silence. */
   readonly sinceMs: number;
   /** When to probe next. Infinity once the peer is known not to be stalled. */
@@ -202,7 +202,7 @@ export interface Silence {
   limitMs: number;
 }
 
-export interface Transfer {
+export interface LeadershipTransfer {
   readonly ref: number;
   readonly target: string;
   /** The term in which the transfer began. */

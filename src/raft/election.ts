@@ -2,12 +2,12 @@
 import { isWitness } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import { campaignAtMs, followerDeadlineMs, restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
-import { Leadership } from "./leader-state.ts";
+import { LeaderState } from "./leader-state.ts";
 import { hearsQuorum } from "./lease.ts";
 import { onProbeAccepted, probeIfDue, stopWaitingFor, graceEndsMs } from "./grace-period.ts";
 import { becomeCandidate, becomeFollower, becomePreCandidate } from "./role.ts";
 import { broadcast } from "./sending.ts";
-import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
+import type { RequestVote, GroupServer, TimeoutNow, VoteResponse } from "./types.ts";
 import { asksWitnesses } from "./witness.ts";
 
 /**
@@ -87,7 +87,7 @@ export function campaign(core: RaftCore): void {
  * cannot win. A witness campaigns only when asked for a vote, and it may hold entries that this server lacks, including
  * the entry that promoted the witness.
  */
-function askForPreVotes(core: RaftCore, servers: readonly Server[]): void {
+function askForPreVotes(core: RaftCore, servers: readonly GroupServer[]): void {
   const asksAll = asksWitnesses(core);
   for (const { id, witness } of servers)
     if (id !== core.id && (asksAll || witness !== true)) core.send(id, voteRequest(core, core.term + 1, true, false));
@@ -99,7 +99,7 @@ function askOnlyWitnesses(core: RaftCore): void {
   askForPreVotes(core, core.configuration.servers.filter(isWitnessServer));
 }
 
-const isWitnessServer = ({ witness }: Server): boolean => witness === true;
+const isWitnessServer = ({ witness }: GroupServer): boolean => witness === true;
 
 /** Starts an election for the next term. */
 function startElection(core: RaftCore, transfer: boolean): void {
@@ -147,7 +147,7 @@ function becomeLeader(core: RaftCore): void {
   core.electionDeadlineMs = Infinity;
   core.campaigns = 0;
   core.leader = core.id;
-  const lead = new Leadership(core);
+  const lead = new LeaderState(core);
   core.leadership = lead;
   lead.uncommittedBytes = core.log.bytesBetween(core.commitIndex + 1, core.log.lastIndex);
   core.append({ index: lead.termStart, term: core.term, kind: "noop", data: NO_DATA });
@@ -167,7 +167,7 @@ export function resumeTerm(core: RaftCore): boolean {
   core.role = "leader";
   core.electionDeadlineMs = Infinity;
   core.leader = core.id;
-  core.leadership = new Leadership(core, log.lastIndex);
+  core.leadership = new LeaderState(core, log.lastIndex);
   core.leadership.rounds.begin(core.now);
   return true;
 }

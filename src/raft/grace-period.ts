@@ -4,7 +4,7 @@
 //
 // The grace period only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
 import { isWitness } from "./configuration.ts";
-import type { RaftCore, Silence } from "./core.ts";
+import type { RaftCore, PeerSilence } from "./core.ts";
 import { slackMs } from "./distance.ts";
 
 /** A peer gets a probe after half an election timeout of silence, so that the answer is there before the timeout. */
@@ -17,7 +17,7 @@ const ACCEPTED_TIMEOUTS = 2;
 /** The time from the start of a silence to the first probe, and between probes. */
 export const probeIntervalMs = (core: RaftCore): number => PROBE_SHARE * core.timings.electionTimeoutMs;
 
-function silenceOf(core: RaftCore, peer: string, sinceMs: number): Silence | null {
+function silenceOf(core: RaftCore, peer: string, sinceMs: number): PeerSilence | null {
   const silence = core.silences.get(peer);
   return silence?.sinceMs === sinceMs ? silence : null;
 }

@@ -6,7 +6,7 @@ import { reachedByMajority } from "./quorum.ts";
 import { Rounds } from "./heartbeat-rounds.ts";
 import type { AppendEntries } from "./types.ts";
 
-export class Leadership {
+export class LeaderState {
   /** The index of this term's first entry, a noop. Once it commits, `commitIndex` is up to date (§6.4). */
   readonly termStart: number;
   readonly progress: Map<string, Progress> = new Map();

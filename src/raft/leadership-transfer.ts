@@ -3,16 +3,16 @@
 import { isWitness } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import { votersSlackMs } from "./distance.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { becomeFollower } from "./role.ts";
 import { sendEntries } from "./sending.ts";
-import type { RejectReason } from "./types.ts";
+import type { RaftRejectReason } from "./types.ts";
 
 /** Handles the `transfer` input. */
 export function onTransfer(core: RaftCore, ref: number, to: string | null): void {
   const lead = core.leadership;
-  const reject = (reason: RejectReason): void => {
+  const reject = (reason: RaftRejectReason): void => {
     core.emit({ type: "rejected", refs: [ref], reason, leader: core.leader });
   };
   if (lead === null) return reject("not-leader");
@@ -27,7 +27,7 @@ export function onTransfer(core: RaftCore, ref: number, to: string | null): void
 }
 
 /** The voter that can take over soonest. Undefined if none has replied recently. */
-function bestSuccessor(core: RaftCore, lead: Leadership): Progress | undefined {
+function bestSuccessor(core: RaftCore, lead: LeaderState): Progress | undefined {
   let best: Progress | undefined;
   for (const progress of lead.progress.values()) {
     if (!core.members.voters.includes(progress.id) || progress.isWitness || progress.state === "lost") continue;
@@ -40,26 +40,26 @@ function bestSuccessor(core: RaftCore, lead: Leadership): Progress | undefined {
 }
 
 /** Tells the transfer target to campaign once it has the whole log. Repeated at every heartbeat. */
-export function promptTransferTarget(core: RaftCore, lead: Leadership): void {
+export function promptTransferTarget(core: RaftCore, lead: LeaderState): void {
   const { transfer } = core;
   if (transfer === null) return;
   const progress = lead.progress.get(transfer.target);
   if (progress !== undefined && progress.match === core.log.lastIndex) sendTimeoutNow(core, lead, progress.id);
 }
 
-function sendTimeoutNow(core: RaftCore, lead: Leadership, to: string): void {
+function sendTimeoutNow(core: RaftCore, lead: LeaderState, to: string): void {
   lead.isLeaseRevoked = true;
   core.send(to, { type: "timeout-now", term: core.term });
 }
 
 /** Hands a witness's leadership to the first voter with the whole log. Repeated on every reply, in case of loss. */
-export function transferFromWitness(core: RaftCore, lead: Leadership, progress: Progress): void {
+export function transferFromWitness(core: RaftCore, lead: LeaderState, progress: Progress): void {
   const isFit = core.members.voters.includes(progress.id) && !progress.isWitness;
   if (isFit && progress.match === core.log.lastIndex) sendTimeoutNow(core, lead, progress.id);
 }
 
 /** Steps down voluntarily. If a voter has the whole log, tells it to take over. */
-export function handOver(core: RaftCore, lead: Leadership): void {
+export function handOver(core: RaftCore, lead: LeaderState): void {
   const successor = bestSuccessor(core, lead);
   if (successor !== undefined && successor.match === core.log.lastIndex) sendTimeoutNow(core, lead, successor.id);
   becomeFollower(core, core.term, null);

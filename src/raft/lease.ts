@@ -6,7 +6,7 @@
 // drift. A restarted server renews the promise at `start`, since it may have made one before. A leader that sends
 // TimeoutNow gives up its lease for the rest of its term.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import { probeIfDue, probeIntervalMs, graceEndsMs } from "./grace-period.ts";
 import type { Progress } from "./progress.ts";
 import { graceMs, witnessAwaitedUntilMs } from "./witness.ts";
@@ -16,7 +16,7 @@ const ackedRoundOf = ({ isWitness, ackedRoundBeganMs }: Progress): number =>
   isWitness ? -Infinity : ackedRoundBeganMs;
 
 /** True if no other server can have been elected and committed anything by `now`. */
-function holdsLease(core: RaftCore, lead: Leadership, now: number): boolean {
+function holdsLease(core: RaftCore, lead: LeaderState, now: number): boolean {
   if (now < lead.leaseFromMs) return false;
   if (core.isSoleVoter) return true;
   if (lead.isLeaseRevoked || core.isWitness) return false;
@@ -31,14 +31,14 @@ export function canReadLocally(core: RaftCore, now: number): boolean {
   return core.deliveredIndex === core.commitIndex && holdsLease(core, lead, now);
 }
 
-const contactOf = (core: RaftCore, lead: Leadership, progress: Progress): number =>
+const contactOf = (core: RaftCore, lead: LeaderState, progress: Progress): number =>
   progress.lastContactMs + graceMs(core, lead, progress);
 
 /**
  * False when a majority of voters has been silent for an election timeout, or for longer if they are only slow:
  * check-quorum (thesis §6.2). A voter that has lost its data answers, but helps to commit nothing.
  */
-export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
+export function hearsQuorum(core: RaftCore, lead: LeaderState): boolean {
   const awaitedUntil = (progress: Progress): number =>
     progress.state === "lost"
       ? -Infinity
@@ -51,7 +51,7 @@ export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
 }
 
 /** Probes the silent voters, if there is no quorum without them. */
-export function probeSilentVoters(core: RaftCore, lead: Leadership, lateMs: number): void {
+export function probeSilentVoters(core: RaftCore, lead: LeaderState, lateMs: number): void {
   const heardMs = lead.reached(core, core.now, (progress) => contactOf(core, lead, progress));
   if (core.now - heardMs < probeIntervalMs(core)) return;
   for (const { id, lastContactMs } of lead.progress.values())

@@ -3,10 +3,10 @@
 // could conflict with an older one unknown to the leader (raft-dev, 2015: "bug in single-server membership changes").
 import { applyChange, encodeConfiguration } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import { refusal } from "./replication.ts";
 import { broadcast } from "./sending.ts";
-import type { ConfigurationChange, RejectReason } from "./types.ts";
+import type { ConfigurationChange, RaftRejectReason } from "./types.ts";
 
 /** Handles the `change` input. */
 export function onChange(core: RaftCore, ref: number, change: ConfigurationChange): void {
@@ -28,7 +28,7 @@ export function onChange(core: RaftCore, ref: number, change: ConfigurationChang
   broadcast(core, lead);
 }
 
-function changeRefusal(core: RaftCore, lead: Leadership, change: ConfigurationChange): RejectReason | null {
+function changeRefusal(core: RaftCore, lead: LeaderState, change: ConfigurationChange): RaftRejectReason | null {
   if (core.commitIndex < lead.termStart) return "not-ready";
   if (core.members.index > core.commitIndex) return "config-pending";
   if (applyChange(core.configuration, change) === null) return "invalid";

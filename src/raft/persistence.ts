@@ -5,7 +5,7 @@
 // until `persisted` confirms it.
 import { assert } from "../util/assert.ts";
 import type { Log } from "./log.ts";
-import type { Entry, HardState, Message, Outgoing, RaftEffect, SnapshotPoint } from "./types.ts";
+import type { Entry, HardState, Message, OutgoingMessage, RaftEffect, SnapshotPoint } from "./types.ts";
 
 /** A write that the host has not confirmed yet. */
 interface Write {
@@ -17,7 +17,7 @@ interface Write {
   readonly hasHardState: boolean;
   readonly snapshot: SnapshotPoint | null;
   /** Messages from later steps that depend on this write. */
-  held: Outgoing[] | null;
+  held: OutgoingMessage[] | null;
 }
 
 const NOTHING: readonly never[] = [];
@@ -35,7 +35,7 @@ export class Persistence {
   #isHardStateDirty = false;
   #snapshot: SnapshotPoint | null = null;
   /** This step's messages that must wait until all changes so far are durable. */
-  #then: Outgoing[] = [];
+  #then: OutgoingMessage[] = [];
 
   constructor(stableIndex: number) {
     this.stableIndex = stableIndex;
@@ -123,7 +123,7 @@ export class Persistence {
   #emitPersist(
     entries: readonly Entry[],
     hardState: HardState,
-    then: readonly Outgoing[],
+    then: readonly OutgoingMessage[],
     effects: RaftEffect[],
   ): void {
     const first = entries.length === 0 ? 0 : entries[0]!.index;
@@ -146,7 +146,7 @@ export class Persistence {
     return write;
   }
 
-  #takeThen(): readonly Outgoing[] {
+  #takeThen(): readonly OutgoingMessage[] {
     if (this.#then.length === 0) return NOTHING;
     const then = this.#then;
     this.#then = [];

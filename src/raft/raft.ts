@@ -31,7 +31,7 @@ import { onSnapshotReceived, onSnapshotSent, onSnapshotTaken } from "./snapshot.
 import { handOver, promptTransferTarget, onTransfer, settleTransfer } from "./leadership-transfer.ts";
 import type {
   Configuration,
-  DropReason,
+  RaftDropReason,
   Entry,
   Message,
   ProgressStatus,
@@ -327,7 +327,7 @@ export class Raft {
     return this.#core.members.index;
   }
   /** Counts of dropped messages and inputs since the start, by reason. */
-  get dropped(): Readonly<Record<DropReason, number>> {
+  get dropped(): Readonly<Record<RaftDropReason, number>> {
     return this.#core.dropped;
   }
 

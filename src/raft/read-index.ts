@@ -2,7 +2,7 @@
 // with a heartbeat round that starts after the read arrived. Once that index is applied, the read sees every write
 // acknowledged before it began. Reads that arrive early in a round share the next one.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { beginRound } from "./sending.ts";
 
@@ -23,7 +23,7 @@ export function onRead(core: RaftCore, ref: number): void {
  * Starts a round for the waiting reads, unless the term's first entry is uncommitted or a round has only just begun.
  * Returns whether it did.
  */
-export function beginReadRound(core: RaftCore, lead: Leadership): boolean {
+export function beginReadRound(core: RaftCore, lead: LeaderState): boolean {
   const newest = lead.readings.at(-1);
   const isGathering = newest !== undefined && core.now - lead.rounds.beganMs(newest.round) < GATHER_MS;
   if (isGathering || core.commitIndex < lead.termStart) return false;
@@ -39,7 +39,7 @@ export function beginReadRound(core: RaftCore, lead: Leadership): boolean {
 }
 
 /** Completes the reads of the rounds that a majority has acknowledged. */
-export function confirmReads(core: RaftCore, lead: Leadership): void {
+export function confirmReads(core: RaftCore, lead: LeaderState): void {
   const { readings } = lead;
   if (readings.length === 0) return;
   const round = lead.reached(core, lead.rounds.current, ackedRoundOf);

@@ -1,15 +1,15 @@
 // The leader's side of log replication (thesis §3.5): handles proposals and followers' replies.
 import { advanceCommit } from "./commit.ts";
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { confirmReads } from "./read-index.ts";
 import { broadcast, cancelNotices, noticeCommit, probeForLoss, sendEntries } from "./sending.ts";
 import { promptTransferTarget, transferFromWitness } from "./leadership-transfer.ts";
-import type { AppendResponse, Proposal, RejectReason } from "./types.ts";
+import type { AppendResponse, Proposal, RaftRejectReason } from "./types.ts";
 
 /** The reason why this server cannot accept entries now, or null. */
-export function refusal(core: RaftCore): RejectReason | null {
+export function refusal(core: RaftCore): RaftRejectReason | null {
   // A witness leads only briefly, to pass on its log.
   if (core.leadership === null || core.isWitness) return "not-leader";
   if (core.transfer !== null) return "transferring";
@@ -44,7 +44,7 @@ export function onPropose(core: RaftCore, proposals: readonly Proposal[]): void 
  * limit on its own (a large transaction, if `limits` allow it) is not counted. Otherwise it would have to wait for an
  * empty backlog, which might never happen.
  */
-function overload(core: RaftCore, lead: Leadership, proposals: readonly Proposal[]): RejectReason | null {
+function overload(core: RaftCore, lead: LeaderState, proposals: readonly Proposal[]): RaftRejectReason | null {
   const { maxUncommittedBytes } = core.limits;
   let bytes = 0;
   for (const { data } of proposals) bytes += data.length;
@@ -75,7 +75,7 @@ export function onAppendResponse(core: RaftCore, from: string, message: AppendRe
   if (core.leadership === lead) confirmReads(core, lead);
 }
 
-function onSuccess(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
+function onSuccess(core: RaftCore, lead: LeaderState, progress: Progress, message: AppendResponse): void {
   const isMeeting = message.index >= progress.next - 1;
   const isNews = progress.acknowledge(message.index, lead.rounds.current);
   switch (progress.state) {
@@ -103,7 +103,7 @@ function onSuccess(core: RaftCore, lead: Leadership, progress: Progress, message
   if (core.isWitness) transferFromWitness(core, lead, progress);
 }
 
-function onRefusal(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
+function onRefusal(core: RaftCore, lead: LeaderState, progress: Progress, message: AppendResponse): void {
   const isCurrent =
     (progress.state === "probe" && message.index === progress.next - 1) ||
     (progress.state === "replicate" && message.index > progress.match && message.index < progress.next);
@@ -125,7 +125,7 @@ function hasLostData(core: RaftCore, progress: Progress, { round, lastIndex }: A
   return lastIndex === 0 && (core.members.voters.includes(progress.id) || progress.state === "lost");
 }
 
-function onLostData(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
+function onLostData(core: RaftCore, lead: LeaderState, progress: Progress, message: AppendResponse): void {
   // If this voter got the log back, it would vote again with no record of its earlier votes and acknowledgements. A
   // committed entry could then be lost. So the voter stays `lost` until it is removed and rejoins with a new id.
   if (progress.state === "lost") return;

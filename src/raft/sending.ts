@@ -3,7 +3,7 @@
 // only once its own copy is durable.
 import type { RaftCore } from "./core.ts";
 import { isBeatNeedless } from "./distance.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import type { AppendEntries, Entry } from "./types.ts";
 import { isWitnessPaused, leaseFor, skipsHeartbeat } from "./witness.ts";
@@ -13,12 +13,12 @@ const NO_ENTRIES: readonly Entry[] = [];
 const PROBE_BYTES_MAX = 16 * 1024;
 
 /** Sends every follower the entries that it lacks. */
-export function broadcast(core: RaftCore, lead: Leadership): void {
+export function broadcast(core: RaftCore, lead: LeaderState): void {
   for (const progress of lead.progress.values()) sendEntries(core, lead, progress);
 }
 
 /** Sends the entries that the follower lacks, as far as its state allows. In `probe` the message may be empty. */
-export function sendEntries(core: RaftCore, lead: Leadership, progress: Progress): void {
+export function sendEntries(core: RaftCore, lead: LeaderState, progress: Progress): void {
   if (progress.isWitness && isWitnessPaused(core, lead, progress)) return;
   if (progress.state === "probe") {
     if (!progress.isPaused) sendAppend(core, lead, progress);
@@ -29,7 +29,7 @@ export function sendEntries(core: RaftCore, lead: Leadership, progress: Progress
   }
 }
 
-function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void {
+function sendAppend(core: RaftCore, lead: LeaderState, progress: Progress): void {
   const { next } = progress;
   const prevTerm = core.log.termAt(next - 1);
   if (prevTerm === null) {
@@ -49,7 +49,7 @@ function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void 
 }
 
 /** A witness or a far follower may be asked for a longer promise than the others. */
-function send(core: RaftCore, lead: Leadership, progress: Progress, message: AppendEntries): void {
+function send(core: RaftCore, lead: LeaderState, progress: Progress, message: AppendEntries): void {
   const leaseMs = leaseFor(core, lead, progress);
   core.send(progress.id, leaseMs === message.leaseMs ? message : { ...message, leaseMs });
 }
@@ -57,7 +57,7 @@ function send(core: RaftCore, lead: Leadership, progress: Progress, message: App
 /** Builds the message that starts at entry `next`. Followers at the same position share one object. */
 function appendMessage(
   core: RaftCore,
-  lead: Leadership,
+  lead: LeaderState,
   next: number,
   prevTerm: number,
 ): { message: AppendEntries; bytes: number } {
@@ -89,7 +89,7 @@ function appendMessage(
 
 function appendEntries(
   core: RaftCore,
-  lead: Leadership,
+  lead: LeaderState,
   prevIndex: number,
   prevTerm: number,
   entries: readonly Entry[],
@@ -123,7 +123,7 @@ function requestSnapshot(core: RaftCore, progress: Progress): void {
  * Sends an append without entries. Its `prevIndex` is the follower's `match`, so it succeeds regardless of messages in
  * flight. In `probe`, `prevIndex` is the index being probed.
  */
-export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): void {
+export function sendHeartbeat(core: RaftCore, lead: LeaderState, progress: Progress): void {
   if (progress.isWitness && isWitnessPaused(core, lead, progress)) return;
   let prevIndex = progress.match;
   if (progress.state === "probe") {
@@ -142,7 +142,7 @@ export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progre
 }
 
 /** Probes the follower when an acknowledgement is overdue. A refusal shows that the entries were lost. */
-export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progress): void {
+export function probeForLoss(core: RaftCore, lead: LeaderState, progress: Progress): void {
   const prevTerm = core.log.termAt(progress.next - 1);
   if (prevTerm === null) {
     // The entries have been compacted since they were sent.
@@ -158,7 +158,7 @@ export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progres
  * Starts a round by sending every follower a heartbeat. Returns the round number.
  * @param isBeat whether only the timer wants this round
  */
-export function beginRound(core: RaftCore, lead: Leadership, isBeat: boolean = false): number {
+export function beginRound(core: RaftCore, lead: LeaderState, isBeat: boolean = false): number {
   const round = lead.rounds.begin(core.now);
   for (const progress of lead.progress.values()) {
     if (isBeat && (skipsHeartbeat(core, lead, progress) || isBeatNeedless(core, progress))) continue;
@@ -170,7 +170,7 @@ export function beginRound(core: RaftCore, lead: Leadership, isBeat: boolean = f
 }
 
 /** The time until the timer's next round. Only distance and loss need frequent ones, to keep the lease. */
-export function heartbeatIntervalMs({ timings }: RaftCore, lead: Leadership): number {
+export function heartbeatIntervalMs({ timings }: RaftCore, lead: LeaderState): number {
   for (const { isWitness, ackedRound } of lead.progress.values())
     if (!isWitness && ackedRound < lead.rounds.current) return timings.heartbeatMs;
   return timings.relaxedHeartbeatMs ?? timings.heartbeatMs;
@@ -185,7 +185,7 @@ function needsNotice(core: RaftCore, { isWitness, state, match, sentCommit }: Pr
  * Notifies followers of the commit index. After a lone write that happens at once, because their watchers may wait.
  * Otherwise it happens within `commitNotifyMs`, unless another message does so first.
  */
-export function noticeCommit(core: RaftCore, lead: Leadership): void {
+export function noticeCommit(core: RaftCore, lead: LeaderState): void {
   for (const progress of lead.progress.values()) {
     if (!needsNotice(core, progress)) continue;
     if (lead.isQuiet || core.timings.commitNotifyMs === 0) sendHeartbeat(core, lead, progress);
@@ -194,13 +194,13 @@ export function noticeCommit(core: RaftCore, lead: Leadership): void {
 }
 
 /** Stops the timer if entries have carried the commit index. It would send a later commit's notice too early. */
-export function cancelNotices(core: RaftCore, lead: Leadership): void {
+export function cancelNotices(core: RaftCore, lead: LeaderState): void {
   for (const progress of lead.progress.values()) if (needsNotice(core, progress)) return;
   lead.notifyDeadlineMs = Infinity;
 }
 
 /** Sends the pending commit notices. */
-export function sendNotices(core: RaftCore, lead: Leadership): void {
+export function sendNotices(core: RaftCore, lead: LeaderState): void {
   lead.notifyDeadlineMs = Infinity;
   for (const progress of lead.progress.values()) if (needsNotice(core, progress)) sendHeartbeat(core, lead, progress);
 }

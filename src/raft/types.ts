@@ -23,7 +23,7 @@ export interface HardState {
 }
 
 /** A member of the group. A non-voter receives the log and counts in no quorum (thesis §4.2.1). */
-export interface Server {
+export interface GroupServer {
   id: string;
   address: string;
   voter: boolean;
@@ -33,7 +33,7 @@ export interface Server {
 
 /** The group's servers, sorted by unique id. Empty before bootstrap. */
 export interface Configuration {
-  readonly servers: readonly Server[];
+  readonly servers: readonly GroupServer[];
   /** The group's ID. Every later configuration copies it. Raft only stores it, and the transport compares it. */
   readonly cluster?: string;
 }
@@ -179,7 +179,7 @@ export interface TimeoutNow {
 /** A message between servers. One object may go to several peers, so an encoder can cache it by identity. */
 export type Message = RequestVote | VoteResponse | AppendEntries | AppendResponse | TimeoutNow;
 
-export interface Outgoing {
+export interface OutgoingMessage {
   to: string;
   message: Message;
 }
@@ -249,7 +249,7 @@ export type RaftInput =
 
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
 
-export type RejectReason =
+export type RaftRejectReason =
   | "not-leader"
   /** A leadership transfer is in progress. It will soon succeed or fail. */
   | "transferring"
@@ -279,7 +279,7 @@ export type RaftEffect =
       token: number;
       entries: readonly Entry[];
       hardState: HardState | null;
-      then: readonly Outgoing[];
+      then: readonly OutgoingMessage[];
     }
   /** Send now; the message depends on no pending write. It may be lost, duplicated or delayed. */
   | { type: "send"; to: string; message: Message }
@@ -291,7 +291,7 @@ export type RaftEffect =
    */
   | { type: "accepted"; refs: readonly number[]; index: number; term: number }
   /** Definitely not appended to the log. */
-  | { type: "rejected"; refs: readonly number[]; reason: RejectReason; leader: string | null }
+  | { type: "rejected"; refs: readonly number[]; reason: RaftRejectReason; leader: string | null }
   /**
    * Entries from `fromIndex` onward were removed. `lost` means that no other server can have them (a sole voter's disk
    * was full). Otherwise the outcome is unknown, since other servers may still commit them.
@@ -313,7 +313,7 @@ export type RaftEffect =
    * state machine before any later `commit`, unless it is already at or past `index` (as when a refused write is
    * retried). Afterwards, pass `persisted` to `step` and send the messages in `then`.
    */
-  | { type: "install-snapshot"; token: number; snapshot: SnapshotPoint; then: readonly Outgoing[] }
+  | { type: "install-snapshot"; token: number; snapshot: SnapshotPoint; then: readonly OutgoingMessage[] }
   /** The received snapshot will not be installed and can be deleted. */
   | { type: "snapshot-refused"; index: number }
   /** Call `LogStore.compact(index, term)` at any time after all earlier `persist` effects. */
@@ -347,7 +347,7 @@ export interface ProgressStatus {
 }
 
 /** Why a message or input was dropped. */
-export type DropReason =
+export type RaftDropReason =
   /** It belongs to an earlier term, attempt or state. */
   | "stale"
   /** It has a shape or values that no correct server sends. */

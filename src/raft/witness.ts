@@ -9,7 +9,7 @@
 //   It then hands over to the first server that catches up.
 import type { RaftCore } from "./core.ts";
 import { slackMs } from "./distance.ts";
-import type { Leadership } from "./leader-state.ts";
+import type { LeaderState } from "./leader-state.ts";
 import { LEASE_SHARE } from "./options.ts";
 import type { Progress } from "./progress.ts";
 
@@ -39,7 +39,7 @@ const contactOf = ({ isWitness, hasAnswered, lastContactMs }: Progress): number 
 const matchOf = ({ isWitness, state, match }: Progress): number => (isWitness || state === "lost" ? 0 : match);
 
 /** Checks, at every heartbeat, whether a quorum without witnesses is replying and keeping up. */
-export function updateWitnessNeed(core: RaftCore, lead: Leadership): void {
+export function updateWitnessNeed(core: RaftCore, lead: LeaderState): void {
   const waitMs = core.timings.electionTimeoutMs / WAIT_DIVISOR;
   const heldIndex = lead.reached(core, core.persistence.stableIndex, matchOf);
   if (heldIndex >= lead.awaited.index) lead.awaited = { index: core.log.lastIndex, sinceMs: core.now };
@@ -56,11 +56,11 @@ export function updateWitnessNeed(core: RaftCore, lead: Leadership): void {
  * Whether this is a witness that has made the long promise. Neither leases nor reads rely on that. It only keeps a
  * server that is cut off from the leader, but not from the witness, from winning between two heartbeats.
  */
-const isResting = (lead: Leadership, { isWitness, ackedRound }: Progress): boolean =>
+const isResting = (lead: LeaderState, { isWitness, ackedRound }: Progress): boolean =>
   isWitness && ackedRound >= lead.restFromRound;
 
 /** The lease to announce to a peer, which determines its promise (election-timer.ts). */
-export function leaseFor(core: RaftCore, lead: Leadership, { id, isWitness }: Progress): number {
+export function leaseFor(core: RaftCore, lead: LeaderState, { id, isWitness }: Progress): number {
   const { timings } = core;
   const isLong = isWitness && lead.rounds.current >= lead.restFromRound;
   return isLong
@@ -69,11 +69,11 @@ export function leaseFor(core: RaftCore, lead: Leadership, { id, isWitness }: Pr
 }
 
 /** How much longer than another peer this one may be silent before check-quorum gives it up. */
-export const graceMs = (core: RaftCore, lead: Leadership, progress: Progress): number =>
+export const graceMs = (core: RaftCore, lead: LeaderState, progress: Progress): number =>
   isResting(lead, progress) ? (REST + 1) * core.timings.electionTimeoutMs : slackMs(core, progress.id);
 
 /** Until when check-quorum waits for a witness. Its silence counts only while it is needed, and so is being called. */
-export function witnessAwaitedUntilMs(core: RaftCore, lead: Leadership, progress: Progress): number {
+export function witnessAwaitedUntilMs(core: RaftCore, lead: LeaderState, progress: Progress): number {
   if (!progress.isWitness) return -Infinity;
   const silentSinceMs = Math.max(progress.lastContactMs, lead.witnessNeededMs);
   const replyMs = Math.min(REPLY_TIMEOUTS * core.timings.electionTimeoutMs, REPLY_MS_MAX);
@@ -81,7 +81,7 @@ export function witnessAwaitedUntilMs(core: RaftCore, lead: Leadership, progress
 }
 
 /** True if the heartbeat timer should pass over this peer. Entries and the rounds of reads still reach it at once. */
-export function skipsHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): boolean {
+export function skipsHeartbeat(core: RaftCore, lead: LeaderState, progress: Progress): boolean {
   if (!isResting(lead, progress)) return false;
   const { unansweredSinceMs, match, spokeMs } = progress;
   const isAwaited = unansweredSinceMs !== null || match < core.log.lastIndex || lead.readings.length > 0;
@@ -93,7 +93,7 @@ export const asksWitnesses = (core: RaftCore): boolean =>
   ++core.witnessAsks <= ASKS_MAX || core.witnessAsks % (core.mayCampaign ? ASK_EVERY : NON_VOTER_ASK_EVERY) === 0;
 
 /** True if messages to this witness should be held back for now. */
-export function isWitnessPaused(core: RaftCore, lead: Leadership, progress: Progress): boolean {
+export function isWitnessPaused(core: RaftCore, lead: LeaderState, progress: Progress): boolean {
   const { match, state, hasAnswered, lastContactMs, spokeMs } = progress;
   if (lead.isWitnessNeeded || progress.leavingIndex !== 0) return false;
   // Finish a catch-up in progress as long as the witness replies.

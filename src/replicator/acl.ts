@@ -13,8 +13,8 @@ import {
 } from "../state/acl/ranges.ts";
 import { sameRecord } from "../state/deep-equal.ts";
 import type { StateStore } from "../state/store.ts";
-import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
-import type { Question, QuestionAnswer } from "./remote-queries.ts";
+import type { ReplicatedKind, ReplicationPlan } from "./replicated-kind.ts";
+import type { RemoteQuery, QuestionAnswer } from "./remote-queries.ts";
 
 /** The content of one `acl.replicate` command. */
 export interface AclBatch {
@@ -22,7 +22,7 @@ export interface AclBatch {
 }
 
 /** Replicates the ACL records of one datacenter. */
-export class AclKind implements Kind<Question, QuestionAnswer, AclBatch> {
+export class AclKind implements ReplicatedKind<RemoteQuery, QuestionAnswer, AclBatch> {
   readonly #server: { readonly state: StateStore };
   readonly #source: string;
   readonly #withTokens: boolean;
@@ -43,7 +43,7 @@ export class AclKind implements Kind<Question, QuestionAnswer, AclBatch> {
     this.#index = 0;
   }
 
-  question(): Question {
+  question(): RemoteQuery {
     const datacenter = this.#source;
     const [range] = this.#due;
     if (range !== undefined) return { datacenter, endpoint: aclPageGet, args: range, index: 0 };

@@ -6,8 +6,8 @@ import { sameRecord } from "../state/deep-equal.ts";
 import { configKey } from "../state/row-key.ts";
 import type { ConfigEntry, ConfigEntryInput } from "../types/records.ts";
 import { stringifyJson } from "../util/json.ts";
-import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
-import type { Question, QuestionAnswer } from "./remote-queries.ts";
+import type { ReplicatedKind, ReplicationPlan } from "./replicated-kind.ts";
+import type { RemoteQuery, QuestionAnswer } from "./remote-queries.ts";
 
 /** Limits of one batch. A single larger entry is still written. */
 const BATCH_MAX = 64;
@@ -75,7 +75,7 @@ export interface EntriesHere {
 }
 
 /** Replicates configuration entries from the current primary. */
-export class ConfigEntriesKind implements Kind<Question, QuestionAnswer, EntriesBatch> {
+export class ConfigEntriesKind implements ReplicatedKind<RemoteQuery, QuestionAnswer, EntriesBatch> {
   readonly #here: EntriesHere;
   /** The source's index in the last processed answer. With 0 the next query does not block. */
   #index = 0;
@@ -88,15 +88,15 @@ export class ConfigEntriesKind implements Kind<Question, QuestionAnswer, Entries
     this.#index = 0;
   }
 
-  question(): Question {
-    const question: Question<ConfigEntriesArgs, Entries> = {
+  question(): RemoteQuery {
+    const question: RemoteQuery<ConfigEntriesArgs, Entries> = {
       datacenter: this.#here.primary(),
       endpoint: configEntryList,
       args: ALL,
       index: this.#index,
       isWholeList: true,
     };
-    return question as Question;
+    return question as RemoteQuery;
   }
 
   plan({ value, index }: QuestionAnswer): ReplicationPlan<EntriesBatch> {

@@ -6,15 +6,15 @@
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
 import { sameData } from "../state/deep-equal.ts";
 import { linkKey } from "../state/commands/federation.ts";
-import type { Feed } from "../state/reads/kv-replication-feed.ts";
+import type { KvFeedPage } from "../state/reads/kv-replication-feed.ts";
 import type { KVReplicate, KVVersion } from "../state/commands/kv-replication-apply.ts";
 import type { StateStore } from "../state/store.ts";
 import { OWN_KEYS_REMEDY } from "../types/broken-link.ts";
 import type { KeyFields } from "../types/key-fields.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
-import type { Kind, ReplicationPlan, ReplicationProblem } from "./replicated-kind.ts";
-import type { Question, QuestionAnswer } from "./remote-queries.ts";
+import type { ReplicatedKind, ReplicationPlan, ReplicationProblem } from "./replicated-kind.ts";
+import type { RemoteQuery, QuestionAnswer } from "./remote-queries.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key never equals the other datacenter's" }>;
 
@@ -41,7 +41,7 @@ export interface KVHere {
 const START: Position = { Identity: "", Phase: "compare", Index: 0, After: "", Via: [] };
 
 /** Replicates the keys of one rule. */
-export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
+export class KVKind implements ReplicatedKind<RemoteQuery, QuestionAnswer, KVReplicate> {
   readonly #here: KVHere;
   readonly #rule: KVRule;
   readonly #link: string;
@@ -77,15 +77,15 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return this.#position ?? this.stored ?? this.#trial ?? START;
   }
 
-  question(): Question {
+  question(): RemoteQuery {
     if (this.#hasDrifted()) this.#restart();
     if (this.#isAtStart) this.#comparedFrom = this.#touched;
     const { Phase, Index, After } = this.#at;
     const { From: datacenter, Prefix: prefix } = this.#rule;
     if (Phase === "compare")
-      return { datacenter, endpoint: kvRange, args: { prefix, after: After, ...LIMITS }, index: 0 } as Question;
+      return { datacenter, endpoint: kvRange, args: { prefix, after: After, ...LIMITS }, index: 0 } as RemoteQuery;
     const args = { prefix, index: Index, after: After, ...LIMITS };
-    return { datacenter, endpoint: kvChanges, args, index: this.#waitIndex } as Question;
+    return { datacenter, endpoint: kvChanges, args, index: this.#waitIndex } as RemoteQuery;
   }
 
   get #isAtStart(): boolean {
@@ -110,7 +110,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   }
 
   plan({ value, index }: QuestionAnswer): ReplicationPlan<KVReplicate> | ReplicationProblem {
-    const feed = value as Feed;
+    const feed = value as KvFeedPage;
     const at = this.#at;
     const problem = this.#problem(feed);
     if (problem !== null) return { problem };
@@ -126,7 +126,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return at.Phase === "compare" ? this.#compare(feed, at, index) : this.#follow(feed, at, index);
   }
 
-  #problem({ Identity, Stamped, Via }: Feed): string | null {
+  #problem({ Identity, Stamped, Via }: KvFeedPage): string | null {
     const { From, Prefix, Mode } = this.#rule;
     const { datacenter } = this.#here;
     if (Identity.startsWith(".")) return `${From} has not assigned an id to its store's history yet`;
@@ -138,7 +138,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   }
 
   /** One page of the scan that writes nothing. After the last one, the real scan begins. */
-  #try(feed: Feed, at: Position, index: number): ReplicationPlan<KVReplicate> | ReplicationProblem {
+  #try(feed: KvFeedPage, at: Position, index: number): ReplicationPlan<KVReplicate> | ReplicationProblem {
     const { From, ToPrefix } = this.#rule;
     const state = this.#here.state();
     const isAtRisk = !this.#here.mayOverwrite() && state.hasKeys(ToPrefix);
@@ -155,7 +155,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
       : { batch: null, next: "ask", index };
   }
 
-  #compare(feed: Feed, at: Position, index: number): ReplicationPlan<KVReplicate> {
+  #compare(feed: KvFeedPage, at: Position, index: number): ReplicationPlan<KVReplicate> {
     const isFirst = at.After === "";
     const { Identity, Via } = feed;
     const start = isFirst ? feed.Index : at.Index;
@@ -178,7 +178,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return this.#batch(all, next, "ask", index);
   }
 
-  #follow(feed: Feed, at: Position, index: number): ReplicationPlan<KVReplicate> {
+  #follow(feed: KvFeedPage, at: Position, index: number): ReplicationPlan<KVReplicate> {
     const versions = this.#needed(feed);
     const { Identity, Via, Index, After } = feed;
     const next: Position = { Identity, Via, Phase: "follow", Index, After };
@@ -209,7 +209,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   }
 
   /** The versions in an answer that are missing locally, renamed to their local keys. */
-  #needed({ Versions }: Feed): KVVersion[] {
+  #needed({ Versions }: KvFeedPage): KVVersion[] {
     const state = this.#here.state();
     const needed: KVVersion[] = [];
     for (const version of Versions) {
@@ -225,7 +225,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   }
 
   /** Deletions for local keys in the answer's range that the source does not have. */
-  #gone({ Versions, More, After }: Feed, after: string): KVVersion[] {
+  #gone({ Versions, More, After }: KvFeedPage, after: string): KVVersion[] {
     const { ToPrefix } = this.#rule;
     const there = new Set(Versions.map(({ Key }) => this.#local(Key)));
     const from = after === "" ? ToPrefix : this.#local(after) + "\u0000";

@@ -4,8 +4,8 @@
 import { federationGet } from "../endpoint/federation.ts";
 import { isNewer } from "../state/primary.ts";
 import type { Federation, Primary } from "../types/records.ts";
-import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
-import type { Question, QuestionAnswer } from "./remote-queries.ts";
+import type { ReplicatedKind, ReplicationPlan } from "./replicated-kind.ts";
+import type { RemoteQuery, QuestionAnswer } from "./remote-queries.ts";
 
 /** How this datacenter reacts to another datacenter's record. */
 export type PrimaryBatch =
@@ -33,7 +33,7 @@ export function primaryBatch(here: PrimaryHere, from: string, told: Primary | nu
 }
 
 /** Watches the primary record of one other datacenter. */
-export class PrimaryKind implements Kind<Question, QuestionAnswer, PrimaryBatch> {
+export class PrimaryKind implements ReplicatedKind<RemoteQuery, QuestionAnswer, PrimaryBatch> {
   readonly #here: PrimaryHere;
   readonly #from: string;
   #index = 0;
@@ -47,14 +47,14 @@ export class PrimaryKind implements Kind<Question, QuestionAnswer, PrimaryBatch>
     this.#index = 0;
   }
 
-  question(): Question {
-    const question: Question<null, Federation | null> = {
+  question(): RemoteQuery {
+    const question: RemoteQuery<null, Federation | null> = {
       datacenter: this.#from,
       endpoint: federationGet,
       args: null,
       index: this.#index,
     };
-    return question as Question;
+    return question as RemoteQuery;
   }
 
   plan({ value, index }: QuestionAnswer): ReplicationPlan<PrimaryBatch> {

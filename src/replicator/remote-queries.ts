@@ -5,7 +5,7 @@ import type { QueryEndpoint } from "../endpoint/endpoint.ts";
 export const QUESTION_WAIT_MS = 10_000;
 
 /** A query to another datacenter. */
-export interface Question<A = unknown, R = unknown> {
+export interface RemoteQuery<A = unknown, R = unknown> {
   readonly datacenter: string;
   readonly endpoint: QueryEndpoint<A, R>;
   readonly args: A;

@@ -21,7 +21,7 @@ export interface ReplicationProblem {
 }
 
 /** One kind of replicated data. It may read the local store and track its position, but performs no I/O. */
-export interface Kind<Q, R, B> {
+export interface ReplicatedKind<Q, R, B> {
   /** Discards in-memory progress and resumes from the stored state. */
   begin(): void;
   /** Returns the next query. */

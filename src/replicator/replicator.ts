@@ -5,7 +5,7 @@
 // Invariant: at most one call is in flight. Results of older calls are dropped and counted.
 import { backoffMs } from "../util/backoff.ts";
 import type { Random } from "../util/random.ts";
-import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
+import type { ReplicatedKind, ReplicationPlan } from "./replicated-kind.ts";
 
 /** Inputs of the machine. `call` identifies the effect that an input responds to. */
 export type ReplicatorInput<R> =
@@ -72,7 +72,7 @@ const JITTER = 0.25;
 
 /** The replication machine, for queries `Q`, answers `R` and batches `B`. */
 export class Replicator<Q, R, B> {
-  readonly #kind: Kind<Q, R, B>;
+  readonly #kind: ReplicatedKind<Q, R, B>;
   readonly #timings: ReplicatorTimings;
   readonly #random: Random;
   #state: ReplicatorStatus["state"] = "off";
@@ -94,7 +94,7 @@ export class Replicator<Q, R, B> {
   #late = 0;
   #mustAskAgain = false;
 
-  constructor(kind: Kind<Q, R, B>, timings: ReplicatorTimings, random: Random) {
+  constructor(kind: ReplicatedKind<Q, R, B>, timings: ReplicatorTimings, random: Random) {
     this.#kind = kind;
     this.#timings = timings;
     this.#random = random;

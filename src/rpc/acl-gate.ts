@@ -6,7 +6,7 @@ import { seesTree } from "../endpoint/acl-filter.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import { isOutOfReach, reachOf } from "../endpoint/reach.ts";
 import type { Shown } from "../endpoint/wide-reads.ts";
-import type { Read } from "../state/reads/results.ts";
+import type { StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import { type SharedRead, unshared } from "./answer.ts";
@@ -321,7 +321,7 @@ interface Views {
 
 /** A cached answer as one token sees it. Views that hide nothing share the same value and encodings. */
 class FilteredView<R> implements SharedRead<R> {
-  readonly read: Read<R>;
+  readonly read: StoreRead<R>;
   readonly encodings: Map<string, unknown>;
   readonly rights: Rights;
   readonly weight: number;

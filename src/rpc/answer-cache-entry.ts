@@ -12,7 +12,7 @@ import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
 import { follow } from "./follow-query.ts";
 
 /** A cacheable query of one token. */
-export interface Question<R> {
+export interface CacheableQuery<R> {
   /** Identifies the question within a datacenter. */
   readonly key: string;
   /** "" for the local datacenter. */
@@ -79,8 +79,8 @@ interface Waiting {
 }
 
 /** The cache entry for one question. */
-export class KeptAnswer<R> {
-  readonly #question: Question<R>;
+export class AnswerCacheEntry<R> {
+  readonly #question: CacheableQuery<R>;
   readonly #host: KeptAnswerHost;
   readonly #canFollow: boolean;
   readonly #waiting = new Set<Waiting>();
@@ -101,7 +101,7 @@ export class KeptAnswer<R> {
   #refusal: unknown = null;
 
   /** @param canFollow whether a blocking query may keep the answer up to date. */
-  constructor(question: Question<R>, canFollow: boolean, host: KeptAnswerHost) {
+  constructor(question: CacheableQuery<R>, canFollow: boolean, host: KeptAnswerHost) {
     this.#question = question;
     this.#canFollow = canFollow;
     this.#host = host;

@@ -3,7 +3,7 @@
 import type { FetchLimit } from "../config/config-types.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "./answer.ts";
-import { KeptAnswer, type Question } from "./answer-cache-entry.ts";
+import { AnswerCacheEntry, type CacheableQuery } from "./answer-cache-entry.ts";
 
 /** Entries unused for this long are evicted. It outlasts a weekend outage (Consul: 72 h). */
 const UNUSED_MS = 72 * 3_600_000;
@@ -28,7 +28,7 @@ export interface AnswerCacheOptions {
 }
 
 interface Place {
-  readonly kept: KeptAnswer<unknown>;
+  readonly kept: AnswerCacheEntry<unknown>;
   bytes: number;
   isWatched: boolean;
 }
@@ -57,7 +57,7 @@ export class AnswerCache {
    * Returns the cached answer if it is fresh enough, and otherwise asks the servers.
    * @throws OperationalError from the servers, if no usable answer is cached.
    */
-  ask<R>(question: Question<R>, options: QueryOptions): Answer<R> | Promise<Answer<R>> {
+  ask<R>(question: CacheableQuery<R>, options: QueryOptions): Answer<R> | Promise<Answer<R>> {
     const { cache = ANY_AGE, ...plain } = options;
     const canFollow = question.isSimple !== true && this.#options.canFollow(question.datacenter);
     // A blocking query bypasses the cache if the cache cannot watch for changes.
@@ -66,7 +66,7 @@ export class AnswerCache {
     if (key.length > KEY_CHARS_MAX) return question.ask(plain);
     const place = this.#places.get(key) ?? this.#placeFor(key, question, canFollow);
     this.#use(key, place);
-    return (place.kept as KeptAnswer<R>).ask(plain, cache);
+    return (place.kept as AnswerCacheEntry<R>).ask(plain, cache);
   }
 
   /** Empties the cache and disables it permanently. */
@@ -80,9 +80,9 @@ export class AnswerCache {
     if (this.#places.delete(key)) this.#places.set(key, place);
   }
 
-  #placeFor<R>(key: string, question: Question<R>, canFollow: boolean): Place {
+  #placeFor<R>(key: string, question: CacheableQuery<R>, canFollow: boolean): Place {
     const { timers, now, fetchLimit } = this.#options;
-    const kept = new KeptAnswer(question, canFollow, {
+    const kept = new AnswerCacheEntry(question, canFollow, {
       timers,
       now,
       fetchLimit,
@@ -95,7 +95,7 @@ export class AnswerCache {
         if (this.#places.get(key) === place) this.#drop(key);
       },
     });
-    const place: Place = { kept: kept as KeptAnswer<unknown>, bytes: 0, isWatched: false };
+    const place: Place = { kept: kept as AnswerCacheEntry<unknown>, bytes: 0, isWatched: false };
     this.#places.set(key, place);
     this.#count(place, 1);
     this.#weigh(key, place);

@@ -1,6 +1,6 @@
 // The read options of a query, and the type of its answer.
 import type { Rights } from "../acl/rights.ts";
-import type { Read, WaitIndexes } from "../state/reads/results.ts";
+import type { StoreRead, WaitIndexes } from "../state/reads/results.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
 import type { SharedWork } from "../util/interruptible-work.ts";
 
@@ -11,7 +11,7 @@ export type Consistency = "default" | "stale" | "consistent";
 export type WaitKind = Exclude<keyof WaitIndexes, "topics">;
 
 /** The index that ends a blocking query of this sort. */
-export const decidingIndex = ({ index, waits }: Read<unknown>, kind: WaitKind | undefined): number =>
+export const decidingIndex = ({ index, waits }: StoreRead<unknown>, kind: WaitKind | undefined): number =>
   waits === undefined || kind === undefined ? index : waits[kind];
 
 /** The read options of a request. */
@@ -70,7 +70,7 @@ export interface Rest {
 
 /** The result of a query. Equal requests share it until the data changes. */
 export interface SharedRead<R> {
-  readonly read: Read<R> & { readonly rest?: Rest };
+  readonly read: StoreRead<R> & { readonly rest?: Rest };
   /** True while it may be reused for the same request by the same token. */
   readonly fresh: boolean;
   /** Its approximate size, in the units of `answerWeight`. The default is 1. */
@@ -94,7 +94,7 @@ export interface SharedRead<R> {
 }
 
 /** A result that is never reused, because nothing reports when it changes. */
-export const unshared = <R>(read: Read<R>, isFiltered = false): SharedRead<R> => ({
+export const unshared = <R>(read: StoreRead<R>, isFiltered = false): SharedRead<R> => ({
   read,
   fresh: false,
   encodings: new Map(),

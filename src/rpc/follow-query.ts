@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/api-docs/features/blocking#implementation-details
 
 /** A query that is followed, and what becomes of its answers. */
-export interface Followed {
+export interface FollowedQuery {
   /** The index of an answer that the caller has already. */
   readonly index?: number;
   /** How many attempts have failed before the start. */
@@ -17,7 +17,7 @@ export interface Followed {
 }
 
 /** Resolves when the query is no longer wanted. */
-export async function follow(query: Followed): Promise<void> {
+export async function follow(query: FollowedQuery): Promise<void> {
   let { index = 0, failures = 0 } = query;
   while (!query.isOver()) {
     try {

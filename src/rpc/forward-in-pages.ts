@@ -13,7 +13,7 @@ import { rowsWorth } from "./answer-weight.ts";
 import { allRows, type Rest } from "./answer.ts";
 import { readable } from "./envelope.ts";
 import { malformedCall } from "./errors.ts";
-import { RowVersions, type Versions } from "./row-versions.ts";
+import { RowVersions, type ListVersions } from "./row-versions.ts";
 
 /** The name of a call that reads a page of an open answer, or closes it. */
 export const PAGE = "page";
@@ -47,12 +47,12 @@ const REST_MS = 300_000;
 const ID_BYTES = 16;
 
 /** The agent that calls, and the token that it asks with. */
-export interface Reader {
+export interface PageCaller {
   readonly agentId: string;
   readonly token: string;
 }
 
-interface OpenAnswer extends Reader {
+interface OpenAnswer extends PageCaller {
   /** The rows, or the server that has them. */
   readonly rows: readonly unknown[] | PageReader;
   readMs: number;
@@ -87,7 +87,7 @@ export class OpenAnswers {
   reply(
     reply: { readonly value: unknown },
     field: string | undefined,
-    reader: Reader,
+    reader: PageCaller,
     paging: Paging,
   ): Uint8Array | Promise<Uint8Array> {
     const rows = listIn(reply.value, field);
@@ -100,7 +100,7 @@ export class OpenAnswers {
     list: unknown,
     recordOf: (row: never) => object,
     known: unknown,
-  ): { value: unknown; versions: Versions } | null {
+  ): { value: unknown; versions: ListVersions } | null {
     const rows = list as never[];
     return rows.length > this.#turns.rowsAtOnce ? null : this.#versions.changes(rows, recordOf, known);
   }
@@ -109,7 +109,7 @@ export class OpenAnswers {
   async relay(
     reply: { readonly value: unknown },
     field: string | undefined,
-    reader: Reader,
+    reader: PageCaller,
     rest: PageReader,
   ): Promise<Uint8Array> {
     if (this.#hasRoom()) return encode({ ...reply, more: this.#opened(rest, reader) });
@@ -118,7 +118,7 @@ export class OpenAnswers {
   }
 
   /** Answers a `PAGE` call. @throws OperationalError unless this reader has the answer open. */
-  page(args: unknown, reader: Reader): Uint8Array | Promise<Uint8Array> {
+  page(args: unknown, reader: PageCaller): Uint8Array | Promise<Uint8Array> {
     if (!Array.isArray(args)) throw malformedCall();
     const [id, from, to] = args as [string, number, number];
     const answer = this.#open.get(id);
@@ -139,7 +139,7 @@ export class OpenAnswers {
     reply: object,
     field: string | undefined,
     rows: readonly unknown[],
-    reader: Reader,
+    reader: PageCaller,
     paging: Paging,
   ): Work<Uint8Array> {
     const first = yield* this.#page(rows, 0, rows.length);
@@ -171,7 +171,7 @@ export class OpenAnswers {
     return { parts, count: at - from };
   }
 
-  #opened(rows: OpenAnswer["rows"], reader: Reader): More {
+  #opened(rows: OpenAnswer["rows"], reader: PageCaller): More {
     const id = `${this.#serverId}/${hex(this.#random(ID_BYTES))}`;
     this.#keep(id, { ...reader, rows, readMs: 0, timer: null });
     return [id, rows.length];

@@ -17,7 +17,7 @@ import type { KnownLists, ListBase } from "./known-lists.ts";
 import type { CallTerms } from "./link/liveness.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
-import type { Versions } from "./row-versions.ts";
+import type { ListVersions } from "./row-versions.ts";
 
 /** The path of all forwarded requests. */
 export const FORWARD_PATH = "/rpc/1/forward";
@@ -86,7 +86,7 @@ export interface WireRequest {
   /** The caller of a query can read a long list in pages. */
   pages?: Paging;
   /** The rows that the caller of a query has already. */
-  known?: Versions;
+  known?: ListVersions;
   /** As `QueryOptions.onlyNews`. */
   onlyNews?: true;
   /** The time until the deadline of a DNS lookup. */
@@ -107,7 +107,7 @@ export interface WireReply {
   /** Set if the value is only the first page of a list. */
   more?: More;
   /** Set if the value leaves out the `known` rows. */
-  versions?: Versions;
+  versions?: ListVersions;
   /** Set if there is no news, and so no value. */
   unchanged?: true;
 }

@@ -6,13 +6,13 @@ import { heapBytes } from "../util/memory-budget.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { SharedRead } from "./answer.ts";
 import type { QueryRequest } from "./request.ts";
-import type { Versions } from "./row-versions.ts";
+import type { ListVersions } from "./row-versions.ts";
 
 /** The memory of a list without its key, rows and replies. */
 const ENTRY_BYTES = 1024;
 
 interface KnownList {
-  readonly versions: Versions;
+  readonly versions: ListVersions;
   readonly rows: readonly unknown[];
   readonly rowBytes: readonly number[];
   /** The replies made of it. Their headers also show `index` and `isFiltered`. */
@@ -22,17 +22,17 @@ interface KnownList {
   bytes: number;
 }
 
-const NONE: Versions = ["", []];
+const NONE: ListVersions = ["", []];
 
 /** What one call builds on. It holds no rows, so blocked queries keep none alive beyond the cache's limit. */
 export interface ListBase {
-  readonly versions: Versions;
+  readonly versions: ListVersions;
   /**
    * Adds the rows that the server left out. Null if they were evicted or replaced during the call.
    * @param versions undefined if the server has sent an ordinary answer.
    * @throws AssertionError if the reply does not fit.
    */
-  complete<R>(sent: SharedRead<R>, versions: Versions | undefined): SharedRead<R> | null;
+  complete<R>(sent: SharedRead<R>, versions: ListVersions | undefined): SharedRead<R> | null;
 }
 
 /** The known lists of one client agent. */
@@ -51,7 +51,7 @@ export class KnownLists {
     const named = this.#lists.get(key)?.versions ?? NONE;
     return {
       versions: named,
-      complete: <V>(sent: SharedRead<V>, versions: Versions | undefined): SharedRead<V> | null => {
+      complete: <V>(sent: SharedRead<V>, versions: ListVersions | undefined): SharedRead<V> | null => {
         if (versions === undefined) {
           this.#lists.delete(key);
           return sent;
@@ -68,9 +68,9 @@ export class KnownLists {
 
   #update(
     key: string,
-    named: Versions,
+    named: ListVersions,
     { read, isFiltered }: SharedRead<unknown>,
-    versions: Versions,
+    versions: ListVersions,
   ): KnownList | null {
     const { index, value } = read;
     const latest = this.#lists.get(key);
@@ -90,14 +90,14 @@ export class KnownLists {
   }
 }
 
-const areEqual = ([epoch, a]: Versions, [otherEpoch, b]: Versions): boolean =>
+const areEqual = ([epoch, a]: ListVersions, [otherEpoch, b]: ListVersions): boolean =>
   epoch === otherEpoch && a.length === b.length && a.every((version, at) => version === b[at]);
 
 function merge(
   kept: KnownList | undefined,
-  named: Versions,
+  named: ListVersions,
   sent: readonly unknown[],
-  [epoch, versions]: Versions,
+  [epoch, versions]: ListVersions,
 ): Pick<KnownList, "rows" | "rowBytes"> | null {
   const leftOut = new Set(named[0] === epoch ? named[1] : []);
   const positions = new Map(kept?.versions[0] === epoch ? kept.versions[1].map((version, at) => [version, at]) : []);

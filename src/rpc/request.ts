@@ -14,13 +14,13 @@ export interface Origin {
   /** Empty for the agent's own datacenter. */
   readonly datacenter: string;
   /** Absent for the agent's own work. */
-  readonly source?: Source | undefined;
+  readonly source?: RequestSource | undefined;
   /** The client that waits for it. */
   readonly caller?: Caller | undefined;
 }
 
 /** Where a request started, for the record. It is reported by other agents, so no decision may depend on it. */
-export interface Source {
+export interface RequestSource {
   /** The address of the HTTP client, or "". */
   readonly remoteAddress: string;
   /** Absent if the request started at this agent. */

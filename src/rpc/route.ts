@@ -20,7 +20,7 @@ import { untilCaughtUp } from "./before-catch-up.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./forward-request.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
 import type { Gate } from "./acl-gate.ts";
-import { isSilence, type Question } from "./answer-cache-entry.ts";
+import { isSilence, type CacheableQuery } from "./answer-cache-entry.ts";
 import { isHungUp } from "./hang-up.ts";
 import { IdleLinks } from "./idle-links.ts";
 import { mayIdle } from "./idle-queries.ts";
@@ -33,7 +33,7 @@ import {
   type CommandRequest,
   type Origin,
   type QueryRequest,
-  type Source,
+  type RequestSource,
 } from "./request.ts";
 import { inSlices } from "./query-slices.ts";
 import { retry } from "./retry-loop.ts";
@@ -193,7 +193,7 @@ export class Route {
   /** Answers a request that accepts an older answer: from the cache, or from this server's store without a leader. */
   cached<R>(
     request: Origin & Pick<AnyRequest, "read">,
-    question: Omit<Question<R>, "datacenter">,
+    question: Omit<CacheableQuery<R>, "datacenter">,
   ): Answer<R> | Promise<Answer<R>> {
     const { token, datacenter, read } = request;
     const { cache: _cache, ...options } = read;
@@ -206,7 +206,7 @@ export class Route {
         const key = keyOf(token, rights.fingerprint, question.key);
         if (read.asConsul === undefined) return this.#cache.ask({ ...question, key, datacenter }, read);
         // All readers over HTTP share one entry, or one of them could get a lower index than it had.
-        const ask: Question<R>["ask"] = (given) => question.ask({ ...given, asConsul: "held" });
+        const ask: CacheableQuery<R>["ask"] = (given) => question.ask({ ...given, asConsul: "held" });
         return this.#cache.ask({ ...question, key: `consul ${key}`, datacenter, ask }, read);
       });
     const stale = async (): Promise<Answer<R>> => {
@@ -355,7 +355,7 @@ export class Route {
     }
   }
 
-  #sourceOf({ source }: Origin): Source {
+  #sourceOf({ source }: Origin): RequestSource {
     return { remoteAddress: source?.remoteAddress ?? "", agentName: source?.agentName ?? this.#options.nodeName };
   }
 

@@ -3,7 +3,7 @@
 import { hex } from "../util/bytes.ts";
 
 /** The versions of a list's rows, in order. They mean something only to the run of a server that `epoch` names. */
-export type Versions = readonly [epoch: string, rows: readonly number[]];
+export type ListVersions = readonly [epoch: string, rows: readonly number[]];
 
 /** A caller that names more versions gets every row. */
 const KNOWN_ROWS_MAX = 512;
@@ -22,13 +22,13 @@ export class RowVersions {
 
   /**
    * The versions of all rows, and those rows that the caller lacks.
-   * @param known the caller's `Versions`, unchecked. Anything else counts as none.
+   * @param known the caller's `ListVersions`, unchecked. Anything else counts as none.
    */
   changes<Row extends object>(
     rows: readonly Row[],
     recordOf: (row: Row) => object,
     known: unknown,
-  ): { value: Row[]; versions: Versions } {
+  ): { value: Row[]; versions: ListVersions } {
     const epoch = (this.#epoch ??= hex(this.#random(EPOCH_BYTES)));
     const named: unknown = Array.isArray(known) && known[0] === epoch ? known[1] : null;
     const has = new Set(Array.isArray(named) && named.length <= KNOWN_ROWS_MAX ? named : []);

@@ -39,7 +39,7 @@ import {
   type QueryRequest,
   READ_NOW,
   READ_STALE,
-  type Source,
+  type RequestSource,
 } from "./request.ts";
 import type { Route } from "./route.ts";
 import { answerIdleQueries, IDLE_QUERIES, type IdleQueryHost } from "./serve-idle-queries.ts";
@@ -50,7 +50,7 @@ const LARGE_BYTES = SMALL_BYTES_MAX / 2;
 const PAGE_CALL: CallTerms = { kind: "bulk", workMs: 10_000, isOpenEnded: true };
 
 /** Runs requests. */
-export interface Answerer {
+export interface RequestRunner {
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>>;
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R>;
 }
@@ -226,7 +226,7 @@ async function answerCall(
   if (call.leaderOnly === true && !server.leading) throw notLeader();
   const waiting = host.ready?.(call.onlyIf);
   if (waiting !== undefined) await waiting;
-  const answerer: Answerer = call.leaderOnly === true ? server.requests : route;
+  const answerer: RequestRunner = call.leaderOnly === true ? server.requests : route;
   const request = requestOf(host, call, onGone);
   const { endpoint } = request;
   const admitted = (): AnyRequest => {
@@ -294,7 +294,7 @@ function requestOf({ endpoints, admits, route }: CallServer, call: WireRequest, 
     if (call.pages === "paced") read = { ...read, takesRest: "relayed" };
     if (call.onlyIf !== undefined) read = { ...read, holdMs: 0, needsLeader: true };
   }
-  const source: Source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
+  const source: RequestSource = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
   if (onGone !== undefined && endpoint.kind === "action" && !endpoint.isWrite) source.onGone = onGone;
   const { leftMs } = call;
   const caller = typeof leftMs === "number" ? { deadlineMs: route.timers.now + leftMs, isAdmitted: true } : undefined;

@@ -8,7 +8,7 @@ import type { Gate } from "../rpc/acl-gate.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
 import type { KVRuleSetting } from "../types/records.ts";
 import type { Meter } from "../util/metric-instruments.ts";
-import type { Remote } from "./federation/datacenter-link.ts";
+import type { RemoteSender } from "./federation/datacenter-link.ts";
 import type { MembershipSettings } from "./group/autopilot.ts";
 import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
 
@@ -43,7 +43,7 @@ export interface ServerOptions extends ServerSettings {
   bootstrap(): Configuration | null;
   timers: Timers;
   /** Sends replication requests to other datacenters. Used only by the leader. */
-  remote(): Remote;
+  remote(): RemoteSender;
   /** Makes calls to other servers. */
   client: PeerClient;
   /** Takes their calls. */

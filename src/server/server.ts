@@ -9,21 +9,21 @@ import type { Gate } from "../rpc/acl-gate.ts";
 import type { Peer } from "../rpc/peer-calls.ts";
 import type { CommandValue } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
-import { Watches } from "../state/topic-waiters.ts";
+import { StoreWaiters } from "../state/topic-waiters.ts";
 import type { OperationalError } from "../types/error.ts";
 import { Random, seedOf } from "../util/random.ts";
 import { AccessHold } from "./acl/access-hold.ts";
 import { AclDuties } from "./acl/initialize-and-reap-tokens.ts";
 import { AclRequests } from "./acl/acl-requests.ts";
 import { mayRevoke } from "./acl/pending-revocations.ts";
-import type { Room } from "../util/byte-pool.ts";
+import type { Allocate } from "../util/byte-pool.ts";
 import { AppliedStore } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { valueOf } from "./consensus/proposal-errors.ts";
 import type { DiskWrites } from "./consensus/disk-writes.ts";
 import { RaftMetrics } from "./consensus/raft-metrics.ts";
 import { RaftTransport } from "./consensus/raft-transport.ts";
-import { Federation } from "./federation/primary-and-replicators.ts";
+import { ServerFederation } from "./federation/primary-and-replicators.ts";
 import { RaftMembers } from "./group/operator-raft.ts";
 import { KeyRefusals } from "./leader/key-refusals.ts";
 import { LeaderDuties } from "./leader/leader-duties.ts";
@@ -31,7 +31,7 @@ import { ServerLeadership } from "./leadership.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { openLog } from "./open-log.ts";
 import type { ServerPart } from "./server-part.ts";
-import { Answers } from "./reads/invalidate-and-wake.ts";
+import { QueryInvalidation } from "./reads/invalidate-and-wake.ts";
 import { ReadCache } from "./reads/read-cache.ts";
 import { Reads } from "./reads/reads.ts";
 import { ServerRequests } from "./request-dispatch.ts";
@@ -50,11 +50,11 @@ export class Server implements LocalServer {
   readonly random: Random;
   readonly gate: Gate;
   readonly instruments: ServerInstruments;
-  readonly watches: Watches = new Watches();
+  readonly watches: StoreWaiters = new StoreWaiters();
   readonly cache: ReadCache;
   readonly store: AppliedStore;
   readonly group: RaftMembers;
-  readonly federation: Federation;
+  readonly federation: ServerFederation;
   readonly acl: AclRequests;
   readonly aclDuties: AclDuties;
   readonly accessHold: AccessHold = new AccessHold();
@@ -71,7 +71,7 @@ export class Server implements LocalServer {
   readonly #options: ServerOptions;
   readonly #raftMetrics: RaftMetrics;
   readonly #leadership: ServerLeadership;
-  readonly #answers: Answers;
+  readonly #answers: QueryInvalidation;
   readonly #transport: RaftTransport;
   #consensus: Consensus | null = null;
 
@@ -86,7 +86,7 @@ export class Server implements LocalServer {
     this.timers = timers;
     this.gate = options.gate;
     this.cache = new ReadCache(this.watches, SHARED_ANSWERS_MAX, platform);
-    this.#answers = new Answers(this);
+    this.#answers = new QueryInvalidation(this);
     this.random = new Random(seedOf(platform.random(4)));
     const instruments = (this.instruments = new ServerInstruments(meter, now));
     const metrics = (this.#raftMetrics = new RaftMetrics(meter, now, () => this.#consensus?.raft ?? null));
@@ -96,7 +96,7 @@ export class Server implements LocalServer {
     this.#leadership = new ServerLeadership(host);
     const store = (this.store = new AppliedStore({ ...host, otherDone: () => this.#leadership.establish() }));
     const group = (this.group = new RaftMembers({ ...host, failed: (error) => this.#fail(error) }));
-    const federation = (this.federation = new Federation({ ...host, random: this.random }));
+    const federation = (this.federation = new ServerFederation({ ...host, random: this.random }));
     const acl = (this.acl = new AclRequests(host));
     const duties = (this.duties = new LeaderDuties(host));
     this.aclDuties = new AclDuties(host);
@@ -242,7 +242,7 @@ export class Server implements LocalServer {
   }
 
   /** The store as a snapshot file. `chunks` yields the same bytes each time. */
-  snapshot(): { point: SnapshotPoint; chunks(room?: Room): AsyncGenerator<Uint8Array> } {
+  snapshot(): { point: SnapshotPoint; chunks(room?: Allocate): AsyncGenerator<Uint8Array> } {
     const point = this.#running.pointAt(this.appliedIndex);
     return { point, chunks: encodeSnapshot.bind(null, this.timers, point, this.state.snapshot()) };
   }

@@ -23,7 +23,7 @@ import { CommitWatchdog, type WatchdogHost } from "./consensus/commit-watchdog.t
 import type { Consensus } from "./consensus/consensus.ts";
 import { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
-import type { Federation } from "./federation/primary-and-replicators.ts";
+import type { ServerFederation } from "./federation/primary-and-replicators.ts";
 import type { RaftMembers } from "./group/operator-raft.ts";
 import type { KeyRefusals } from "./leader/key-refusals.ts";
 import type { LeaderDuties } from "./leader/leader-duties.ts";
@@ -40,7 +40,7 @@ export interface WritesHost
   extends WatchdogHost, Pick<ServerOptions, "platform" | "timers" | "nodeName" | "datacenter" | "sessionTtlMinMs"> {
   readonly store: AppliedStore;
   readonly group: RaftMembers;
-  readonly federation: Federation;
+  readonly federation: ServerFederation;
   readonly acl: AclView;
   readonly accessHold: AccessHold;
   readonly duties: LeaderDuties;

@@ -4,7 +4,7 @@
 // token is for by its description. So that is read once, when the token is created.
 
 import { sha256 } from "@noble/hashes/sha2.js";
-import type { AclToken } from "../types/acl.ts";
+import type { StoredToken } from "../types/acl.ts";
 import type { Invitation } from "../types/invitation.ts";
 import type { Indexed, Unindexed } from "../types/records.ts";
 import { utf8, uuid } from "../util/bytes.ts";
@@ -24,7 +24,7 @@ export const ABSENCE: RegExp = /; node gone: day (\d{1,9}) of \d+ on (\S+)$/;
 const RETIRED = "retired ";
 
 /** What a token's description says that it is for, or null. */
-export function describedPurpose(token: Unindexed<AclToken>): TokenPurpose | null {
+export function describedPurpose(token: Unindexed<StoredToken>): TokenPurpose | null {
   const { AccessorID, Description, Local, NodeIdentities } = token;
   const blank = { AccessorID, ...BLANK_PURPOSE };
   const Datacenter = REPLICATION.exec(Description)?.[1];
@@ -44,7 +44,7 @@ export function describedPurpose(token: Unindexed<AclToken>): TokenPurpose | nul
 const TWINS_MS = 100;
 
 /** Recognises a machine's DNS token by its agent token. One log entry created both, except on the first server. */
-function relabelledDnsTokens(tokens: readonly AclToken[]): Map<string, TokenPurpose> {
+function relabelledDnsTokens(tokens: readonly StoredToken[]): Map<string, TokenPurpose> {
   const ofAgents = tokens.filter(({ Local, NodeIdentities }) => Local && NodeIdentities?.length === 1);
   const byIndex = new Map(ofAgents.map((token) => [token.CreateIndex, token]));
   const firstServers = ofAgents.filter(({ Description }) => Description.includes('", from init'));
@@ -61,7 +61,7 @@ function relabelledDnsTokens(tokens: readonly AclToken[]): Map<string, TokenPurp
 }
 
 /** The purposes of a store's tokens. An invitation still knows its tokens after their descriptions were edited. */
-export function derivedPurposes(tokens: readonly AclToken[], invitations: readonly Invitation[]): TokenPurpose[] {
+export function derivedPurposes(tokens: readonly StoredToken[], invitations: readonly Invitation[]): TokenPurpose[] {
   const invited = relabelledDnsTokens(tokens);
   for (const { Datacenter, UsedBy } of invitations)
     for (const { Node, Tokens } of UsedBy)
@@ -88,7 +88,7 @@ export const markAccessor = (datacenter: string): string =>
   uuid(sha256(utf8(`recovery file ${datacenter}`)).slice(0, 16));
 
 /** What that token says, or null. */
-export function describedMark(token: Unindexed<AclToken> | null): SavedMark | null {
+export function describedMark(token: Unindexed<StoredToken> | null): SavedMark | null {
   const [, time, fingerprint] = SAVED.exec(token?.Description ?? "") ?? [];
   const savedMs = Date.parse(time ?? "");
   // Engines disagree on dates that do not exist, and all servers must convert alike.
@@ -99,7 +99,7 @@ export function describedMark(token: Unindexed<AclToken> | null): SavedMark | nu
 export const showsImport = (bootstrap?: Indexed | null): boolean => bootstrap?.CreateIndex !== bootstrap?.ModifyIndex;
 
 /** The creation time of the anonymous token stood for the ID of a primary and its secondaries. */
-export const haveOneOrigin = (anonymous?: AclToken | null, other?: AclToken | null): boolean =>
+export const haveOneOrigin = (anonymous?: StoredToken | null, other?: StoredToken | null): boolean =>
   anonymous?.CreateTime === other?.CreateTime;
 
 /** When an alert's service lost its last instance, or 0. That was the third field of a made-up instance. */

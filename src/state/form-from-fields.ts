@@ -2,15 +2,15 @@
 import { assert } from "../util/assert.ts";
 import type { FieldList } from "../util/catalog-fields.ts";
 import { bool, type Decoder, int, partsOf, raw, string } from "../util/decode-json.ts";
-import { anyMap, flag, type Form, integer, list, map, nullable, record, text } from "../util/shape-check.ts";
+import { anyMap, flag, type Validator, integer, list, map, nullable, record, text } from "../util/shape-check.ts";
 
 /** Returns the form of the records that these decoders make. Unlike them, it requires every field. */
-export function formOf<T extends object>(fields: FieldList<T>): Form<T> {
+export function formOf<T extends object>(fields: FieldList<T>): Validator<T> {
   const forms = Object.entries<Decoder<unknown>>(fields).map(([name, field]) => [name, fieldForm(field)]);
   return record<T>(Object.fromEntries(forms));
 }
 
-function fieldForm(decoder: Decoder<unknown>): Form<never> {
+function fieldForm(decoder: Decoder<unknown>): Validator<never> {
   if (decoder === string) return text;
   if (decoder === int) return integer;
   if (decoder === bool) return flag;

@@ -5,12 +5,12 @@ import { createOrderedMap, type OrderedMap, type OrderedMapSnapshot } from "./st
 import { StoredQueue } from "./storage/stored-indexes.ts";
 import { StoredMap } from "./storage/stored-map.ts";
 import type { StateStorage } from "./storage/stored-tables.ts";
-import { type Floor, type Queue, ReapQueue } from "./tombstone.ts";
+import { type Floor, type TombstoneQueue, ReapQueue } from "./tombstone.ts";
 
 /** Topics and their indexes. */
 export class IndexTable {
   readonly #indexes: OrderedMap<number>;
-  readonly #queue: Queue;
+  readonly #queue: TombstoneQueue;
   readonly #floor: Floor;
   /** Tests whether a topic's subject exists. If it does not, the topic is queued for reaping. */
   readonly #exists: (topic: string) => boolean;
@@ -52,7 +52,7 @@ export class IndexTable {
   }
 
   /** The topics waiting to be reaped. */
-  get queue(): Queue {
+  get queue(): TombstoneQueue {
     return this.#queue;
   }
 

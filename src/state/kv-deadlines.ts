@@ -2,7 +2,7 @@
 
 import type { KVEntry } from "../types/records.ts";
 import { createOrderedMap } from "./storage/ordered-map.ts";
-import type { Read } from "./reads/results.ts";
+import type { StoreRead } from "./reads/results.ts";
 import type { StateStorage, StoredTable } from "./storage/stored-tables.ts";
 
 /** The last time that a `Date` can hold. */
@@ -37,7 +37,7 @@ export class Expiry {
   }
 
   /** Ties a finished read to its earliest deadline, if it has one. */
-  limit<T>(read: Read<T>): Read<T> {
+  limit<T>(read: StoreRead<T>): StoreRead<T> {
     return this.untilMs === Infinity ? read : { ...read, expiry: this };
   }
 

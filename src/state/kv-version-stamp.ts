@@ -16,7 +16,7 @@ import type { Transaction } from "./commands/in-progress.ts";
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key counts as absent" }>;
 
 /** The fields that order two versions and show whether one has seen the other. */
-export type Version = Pick<KVStamp, "Ms" | "Origin" | "Seen">;
+export type KeyVersion = Pick<KVStamp, "Ms" | "Origin" | "Seen">;
 
 /** True if a two-way rule covers the key. */
 export function isStamped(tables: Tables, key: string): boolean {
@@ -24,12 +24,12 @@ export function isStamped(tables: Tables, key: string): boolean {
 }
 
 /** The implied version of an entry that has no stored stamp. */
-function derived(datacenter: string, { ModifyIndex }: KVEntry): Version {
+function derived(datacenter: string, { ModifyIndex }: KVEntry): KeyVersion {
   return { Ms: ModifyIndex, Origin: datacenter, Seen: toUserMap([[datacenter, ModifyIndex]]) };
 }
 
 /** The version of a key or of its deletion. Null if the key is unknown. */
-export function versionOf(tables: Tables, key: string): Version | null {
+export function versionOf(tables: Tables, key: string): KeyVersion | null {
   const stamp = tables.stamps.records.get(key);
   if (stamp !== undefined) return stamp;
   const entry = ifLasting(tables.kv.entries.get(key));
@@ -37,12 +37,12 @@ export function versionOf(tables: Tables, key: string): Version | null {
 }
 
 /** True if `version` is `other` or has seen it. */
-export function hasSeen(version: Version, other: Version): boolean {
+export function hasSeen(version: KeyVersion, other: KeyVersion): boolean {
   return (version.Seen[other.Origin] ?? 0) >= other.Ms;
 }
 
 /** True if `version` wins over a concurrent one. The later time wins, and the greater origin breaks a tie. */
-export function beats(version: Version, other: Version): boolean {
+export function beats(version: KeyVersion, other: KeyVersion): boolean {
   if (version.Ms !== other.Ms) return version.Ms > other.Ms;
   return version.Origin > other.Origin;
 }
@@ -55,7 +55,7 @@ export function mergeSeen(a: UserMap<number>, b: UserMap<number>): UserMap<numbe
 }
 
 /** Writes a version's stamp at the transaction's index. */
-export function writeStamp(tx: Transaction, key: string, version: Version, isDeleted: boolean): void {
+export function writeStamp(tx: Transaction, key: string, version: KeyVersion, isDeleted: boolean): void {
   const { Ms, Origin, Seen } = version;
   const before = tx.tables.stamps.records.get(key) ?? null;
   const after: KVStamp = { Key: key, Ms, Origin, Seen, Index: tx.index, Deleted: isDeleted };

@@ -2,15 +2,15 @@
 // restore goes into every server's log, so a malformed record would stop all servers, and again after each restart.
 
 import { OperationalError } from "../types/error.ts";
-import { type Form, integer, list, oneOf, optional, text } from "../util/shape-check.ts";
+import { type Validator, integer, list, oneOf, optional, text } from "../util/shape-check.ts";
 import { type TableName, TABLES } from "./schema.ts";
 import type { SnapshotRecord } from "./snapshot.ts";
 
 const rows = Object.fromEntries(TABLES.map((table) => [table.name, { record: table.form }]));
 
-const form: Form<SnapshotRecord> = oneOf<SnapshotRecord, "table">("table", {
+const form: Validator<SnapshotRecord> = oneOf<SnapshotRecord, "table">("table", {
   header: { version: integer, index: integer, floor: integer, writes: optional(list(() => null)) },
-  ...(rows as Record<TableName, { record: Form<object> }>),
+  ...(rows as Record<TableName, { record: Validator<object> }>),
   tombstones: { key: text, index: integer },
   topics: { topic: text, index: integer },
   end: { records: integer, hash: text },

@@ -31,7 +31,7 @@ import { isFrozen } from "./commands/source-of-truth-fence.ts";
 import { KeySummary } from "./storage/key-summary.ts";
 import { configKey, fold } from "./row-key.ts";
 import type { OrderedMapSnapshot } from "./storage/ordered-map.ts";
-import type { Read, ResolvedQuery, Usage } from "./reads/results.ts";
+import type { StoreRead, ResolvedQuery, Usage } from "./reads/results.ts";
 import { AclReads } from "./reads/acl.ts";
 import { TABLE_BY_NAME, type TableName } from "./schema.ts";
 import { SnapshotLoader, type SnapshotRecord, type StateSnapshot, takeSnapshot } from "./snapshot.ts";
@@ -58,7 +58,7 @@ import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
 import { timelineRestored } from "./commands/backup-timeline.ts";
 import { COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic, wholeOf } from "./topic.ts";
 import { Transaction } from "./commands/in-progress.ts";
-import { runTxn, type TxnOperation, type TxnOutcome } from "./commands/txn.ts";
+import { runTxn, type StoreTxnOperation, type StoreTxnOutcome } from "./commands/txn.ts";
 import { inMeshTopics, isInMesh } from "./commands/virtual-ip.ts";
 
 /** The outcome of applying a command. */
@@ -282,7 +282,7 @@ export class StateStore extends AclReads {
   }
 
   /** Runs a read-only transaction outside the log. See `runTxn`. */
-  txnRead(operations: readonly TxnOperation[], atOnce?: number): TxnOutcome {
+  txnRead(operations: readonly StoreTxnOperation[], atOnce?: number): StoreTxnOutcome {
     const tx = new Transaction(this.tables, this.appliedIndex, this.wall());
     const outcome = runTxn(tx, operations, atOnce);
     const writes = tx.changes.length > 0;
@@ -294,14 +294,14 @@ export class StateStore extends AclReads {
   // Sessions.
 
   /** All sessions, by ID. */
-  sessions(): Read<readonly Session[]> {
+  sessions(): StoreRead<readonly Session[]> {
     return this.read(this.tables.sessions.all(), SESSIONS_TOPIC);
   }
-  session(id: string): Read<Session | null> {
+  session(id: string): StoreRead<Session | null> {
     return this.read(this.tables.session(id) ?? null, sessionTopic(id));
   }
   /** The sessions of a node, sorted by ID. */
-  nodeSessions(node: string): Read<readonly Session[]> {
+  nodeSessions(node: string): StoreRead<readonly Session[]> {
     return this.read(this.tables.sessions.onNode(node), nodeSessionsTopic(node));
   }
   /** The running lock delays. On storage, it reads no row while there is none. */
@@ -312,11 +312,11 @@ export class StateStore extends AclReads {
   // Prepared queries.
 
   /** All queries, by ID. */
-  queries(): Read<readonly PreparedQuery[]> {
+  queries(): StoreRead<readonly PreparedQuery[]> {
     return this.read(this.tables.queries.all(), QUERIES_TOPIC);
   }
   /** Finds a query by ID, then by exact name. */
-  query(idOrName: string): Read<PreparedQuery | null> {
+  query(idOrName: string): StoreRead<PreparedQuery | null> {
     const { queries } = this.tables;
     const byId = queries.get(idOrName);
     if (byId !== undefined) return this.read(byId, queryTopic(idOrName));
@@ -324,7 +324,7 @@ export class StateStore extends AclReads {
     return this.read(named, queryTopic(idOrName), named === null ? queryNameTopic(idOrName) : queryTopic(named.ID));
   }
   /** Finds a query by ID, then by exact name, then by the longest matching template prefix. */
-  queryResolve(idOrName: string): Read<ResolvedQuery | null> {
+  queryResolve(idOrName: string): StoreRead<ResolvedQuery | null> {
     const { queries } = this.tables;
     const exact = this.query(idOrName);
     const query = exact.value ?? queries.templateFor(idOrName);
@@ -334,7 +334,7 @@ export class StateStore extends AclReads {
 
   // Configuration and coordinates.
 
-  configEntry(kind: string, name: string): Read<ConfigEntry | null> {
+  configEntry(kind: string, name: string): StoreRead<ConfigEntry | null> {
     return this.read(this.tables.configEntry(kind, name) ?? null, configEntryTopic(kind, name));
   }
   /** Looks up the entries as they are now, whatever is written later. */
@@ -347,34 +347,34 @@ export class StateStore extends AclReads {
     return this.tables.hasConfigKind(kind);
   }
   /** The entries of one kind, or of all kinds if `kind` is null. Sorted by kind and name. */
-  configEntries(kind: string | null): Read<readonly ConfigEntry[]> {
+  configEntries(kind: string | null): StoreRead<readonly ConfigEntry[]> {
     return this.read(this.tables.configOfKind(kind), kind === null ? CONFIG_TOPIC : configKindTopic(kind));
   }
   /** The entries of a kind that have any of these terms (`tables/config.ts`), sorted by name. */
-  configEntriesWith(kind: string, ...terms: string[]): Read<readonly ConfigEntry[]> {
+  configEntriesWith(kind: string, ...terms: string[]): StoreRead<readonly ConfigEntry[]> {
     return this.read(this.tables.config.withAny(kind, terms), ...terms.map((term) => configTermTopic(kind, term)));
   }
   /** The coordinates of one node or of all nodes, sorted by node and segment. */
-  coordinates(node?: string): Read<readonly NodeCoordinate[]> {
+  coordinates(node?: string): StoreRead<readonly NodeCoordinate[]> {
     if (node !== undefined) return this.read(this.tables.coordinates.ofNode(node), coordinateTopic(node));
     return this.read(this.tables.coordinates.all(), COORDINATES_TOPIC);
   }
-  autopilotConfig(): Read<AutopilotConfig | null> {
+  autopilotConfig(): StoreRead<AutopilotConfig | null> {
     return this.read(this.tables.autopilot.record, AUTOPILOT_TOPIC);
   }
   /** Null until virtual IPs are first needed. */
   get virtualIpRange(): string | null {
     return this.tables.virtualIpRange.record?.Cidr ?? null;
   }
-  virtualIp(service: string): Read<VirtualIp | null> {
+  virtualIp(service: string): StoreRead<VirtualIp | null> {
     return this.read(this.tables.virtualIps.records.get(fold(service)) ?? null, virtualIpTopic(service));
   }
   /** True if the service lacks a virtual IP only because the range is not set yet. */
-  awaitsVirtualIp(service: string): Read<boolean> {
+  awaitsVirtualIp(service: string): StoreRead<boolean> {
     if (this.virtualIpRange !== null) return this.read(false, VIRTUAL_IP_RANGE_TOPIC);
     return this.read(isInMesh(this.tables, service), VIRTUAL_IP_RANGE_TOPIC, ...inMeshTopics(service));
   }
-  ca(): Read<CaRecord | null> {
+  ca(): StoreRead<CaRecord | null> {
     return this.read(this.tables.ca.record, CA_TOPIC);
   }
 
@@ -391,7 +391,7 @@ export class StateStore extends AclReads {
 
   // The store itself.
 
-  usage(): Read<Usage> {
+  usage(): StoreRead<Usage> {
     return this.read(
       usageOf(this.tables),
       NODES_TOPIC,

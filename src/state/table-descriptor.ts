@@ -2,7 +2,7 @@
 // work from these descriptors. See "How to add a table" in DESIGN.md.
 
 import type { Indexed, Unindexed } from "../types/records.ts";
-import { type Fields, type Form, integer, record } from "../util/shape-check.ts";
+import { type Fields, type Validator, integer, record } from "../util/shape-check.ts";
 import type { HashFields } from "./state-hash.ts";
 import type { StateStorage } from "./storage/stored-tables.ts";
 import type { Floor } from "./tombstone.ts";
@@ -19,7 +19,7 @@ export interface TableDescriptor<Row, T extends Table<Row>, Extra = unknown> {
   /** The name of the row type in reports, as Consul spells it. */
   readonly label: string;
   /** Checks a row of an uploaded backup. */
-  readonly form: Form<Row>;
+  readonly form: Validator<Row>;
   /** The primary key of a row. */
   key(row: Row): string;
   /** Creates the table with its secondary indexes. Only a table with `ownStorage` needs `storage`. */
@@ -74,6 +74,6 @@ export const INDEX_FIELDS: Fields<Indexed> = { CreateIndex: integer, ModifyIndex
 const indexed = record<Indexed>(INDEX_FIELDS);
 
 /** Extends the form of a row in a command to the form of the stored row. */
-export function withIndexes<Row extends Indexed>(form: Form<Unindexed<Row>>): Form<Row> {
+export function withIndexes<Row extends Indexed>(form: Validator<Unindexed<Row>>): Validator<Row> {
   return (row) => form(row) ?? indexed(row);
 }

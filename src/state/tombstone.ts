@@ -4,7 +4,7 @@
 // never decreases.
 
 /** Deleted names in order of deletion, waiting to be reaped. The caller skips names that were recreated. */
-export interface Queue {
+export interface TombstoneQueue {
   /** Indexes must not decrease. */
   push(name: string, index: number): void;
   /** Removes the entries up to `index`, oldest first. Stops after an entry for which `each` returns false. */
@@ -16,7 +16,7 @@ export interface Queue {
 }
 
 /** The queue in memory. */
-export class ReapQueue implements Queue {
+export class ReapQueue implements TombstoneQueue {
   #names: string[] = [];
   #indexes: number[] = [];
   #start = 0;

@@ -30,7 +30,7 @@ class TopicList {
 }
 
 class Waiter implements WatchHandle {
-  readonly watches: Watches;
+  readonly watches: StoreWaiters;
   readonly call: () => void;
   /** True if the waiter stays registered after it is called. */
   readonly stays: boolean;
@@ -39,7 +39,7 @@ class Waiter implements WatchHandle {
   /** The last notification round that included this waiter. */
   round = 0;
   over = false;
-  constructor(watches: Watches, call: () => void, stays: boolean, afterIndex: number) {
+  constructor(watches: StoreWaiters, call: () => void, stays: boolean, afterIndex: number) {
     this.watches = watches;
     this.call = call;
     this.stays = stays;
@@ -51,7 +51,7 @@ class Waiter implements WatchHandle {
 }
 
 /** The waiters of one store. */
-export class Watches {
+export class StoreWaiters {
   readonly #topics: Map<string, TopicList> = new Map();
   readonly #prefixes: Map<string, TopicList> = new Map();
   /** The number of watched prefixes of each length. */

@@ -44,7 +44,7 @@ export interface AclGrants {
 }
 
 /** https://developer.hashicorp.com/consul/api-docs/acl/tokens */
-export interface AclToken extends AclGrants, Indexed {
+export interface StoredToken extends AclGrants, Indexed {
   AccessorID: string;
   SecretID: string;
   Description: string;
@@ -80,7 +80,7 @@ export interface AclRole extends AclGrants, Indexed {
 }
 
 /** https://developer.hashicorp.com/consul/api-docs/acl/auth-methods */
-export interface AclAuthMethod extends Indexed {
+export interface StoredAuthMethod extends Indexed {
   Name: string;
   Type: string;
   DisplayName?: string;

@@ -6,7 +6,7 @@ const SLAB_BYTES = 4096;
 /** Longer arrays have a buffer of their own. */
 const CUT_BYTES_MAX = 1024;
 
-function pool(): Room {
+function pool(): Allocate {
   let slab = new ArrayBuffer(SLAB_BYTES);
   let used = 0;
   return (length) => {
@@ -22,16 +22,16 @@ function pool(): Room {
 }
 
 /** Returns a zeroed array of `length` bytes that overlaps no other. */
-export const allocate: Room = /* @__PURE__ */ pool();
+export const allocate: Allocate = /* @__PURE__ */ pool();
 
 /** Like `allocate`, for Raft's entries. They live long, and would keep the messages between them alive. */
-export const allocateForLog: Room = /* @__PURE__ */ pool();
+export const allocateForLog: Allocate = /* @__PURE__ */ pool();
 
 /** Provides `length` bytes to fill. */
-export type Room = (length: number) => Uint8Array<ArrayBuffer>;
+export type Allocate = (length: number) => Uint8Array<ArrayBuffer>;
 
 /** Provides the same memory each time, because allocating is slow. Each result is valid only until the next. */
-export function reusedRoom(): Room {
+export function reusedRoom(): Allocate {
   let buffer = new Uint8Array(0);
   return (length) => {
     if (length > buffer.length) buffer = new Uint8Array(length + (length >>> 2));

@@ -10,37 +10,37 @@ import { isObject } from "./is-object.ts";
  * value is valid. Because parameters are contravariant, the compiler rejects a form that is narrower than its field's
  * type, such as `text` for an optional string.
  */
-export type Form<T> = (value: T) => string | null;
+export type Validator<T> = (value: T) => string | null;
 
 /** The form of each field of a record. */
-export type Fields<T> = { readonly [K in keyof T]-?: Form<T[K]> };
+export type Fields<T> = { readonly [K in keyof T]-?: Validator<T[K]> };
 
 /** A string. */
-export const text: Form<string> = (value: unknown) => (typeof value === "string" ? null : "");
+export const text: Validator<string> = (value: unknown) => (typeof value === "string" ? null : "");
 /** True or false. */
-export const flag: Form<boolean> = (value: unknown) => (typeof value === "boolean" ? null : "");
+export const flag: Validator<boolean> = (value: unknown) => (typeof value === "boolean" ? null : "");
 /** Any number, including NaN and the infinities. */
-export const number: Form<number> = (value: unknown) => (typeof value === "number" ? null : "");
+export const number: Validator<number> = (value: unknown) => (typeof value === "number" ? null : "");
 /** An integer within ±2^53. */
-export const integer: Form<number> = (value: unknown) => (Number.isSafeInteger(value) ? null : "");
+export const integer: Validator<number> = (value: unknown) => (Number.isSafeInteger(value) ? null : "");
 /** A non-negative integer. Above 2^53 it is a bigint, which the codec keeps below 2^64. */
-export const uint64: Form<number | bigint> = (value: unknown) =>
+export const uint64: Validator<number | bigint> = (value: unknown) =>
   (Number.isSafeInteger(value) || typeof value === "bigint") && (value as number | bigint) >= 0 ? null : "";
 /** A byte string. */
-export const bytes: Form<Uint8Array> = (value: unknown) => (value instanceof Uint8Array ? null : "");
+export const bytes: Validator<Uint8Array> = (value: unknown) => (value instanceof Uint8Array ? null : "");
 
 /** Matches `form` or undefined. */
-export function optional<T>(form: Form<T>): Form<T | undefined> {
+export function optional<T>(form: Validator<T>): Validator<T | undefined> {
   return (value) => (value === undefined ? null : form(value));
 }
 
 /** Matches `form` or null. */
-export function nullable<T>(form: Form<T>): Form<T | null> {
+export function nullable<T>(form: Validator<T>): Validator<T | null> {
   return (value) => (value === null ? null : form(value));
 }
 
 /** An array whose elements match `item`. */
-export function list<T>(item: Form<T>): Form<readonly T[]> {
+export function list<T>(item: Validator<T>): Validator<readonly T[]> {
   return (values: unknown) => {
     if (!Array.isArray(values)) return "";
     for (let at = 0; at < values.length; at += 1) {
@@ -52,7 +52,7 @@ export function list<T>(item: Form<T>): Form<readonly T[]> {
 }
 
 /** A map with user-defined keys. */
-export function map<T>(item: Form<T>): Form<Readonly<Record<string, T>>> {
+export function map<T>(item: Validator<T>): Validator<Readonly<Record<string, T>>> {
   return (values: unknown) => {
     if (!isObject(values)) return "";
     for (const key of Object.keys(values)) {
@@ -64,11 +64,11 @@ export function map<T>(item: Form<T>): Form<Readonly<Record<string, T>>> {
 }
 
 /** A map with arbitrary values. */
-export const anyMap: Form<Readonly<Record<string, unknown>>> = (value: unknown) => (isObject(value) ? null : "");
+export const anyMap: Validator<Readonly<Record<string, unknown>>> = (value: unknown) => (isObject(value) ? null : "");
 
 /** An object with these fields, and maybe others. */
-export function record<T extends object>(fields: Fields<T>): Form<T> {
-  const forms = Object.entries(fields) as [string, Form<unknown>][];
+export function record<T extends object>(fields: Fields<T>): Validator<T> {
+  const forms = Object.entries(fields) as [string, Validator<unknown>][];
   return (value: unknown) => {
     if (!isObject(value)) return "";
     for (const [name, form] of forms) {
@@ -83,7 +83,7 @@ export function record<T extends object>(fields: Fields<T>): Form<T> {
 export function oneOf<T extends Record<K, string>, K extends string>(
   tag: K,
   records: { readonly [V in T[K]]: Fields<Omit<Extract<T, Record<K, V>>, K>> },
-): Form<T> {
+): Validator<T> {
   // Use a Map, because an untrusted tag may be "constructor".
   const forms = new Map(Object.entries<Fields<object>>(records).map(([value, fields]) => [value, record(fields)]));
   return (value: unknown) => {

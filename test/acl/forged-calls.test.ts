@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { PeerNetwork } from "../../src/agent/peer-network.ts";
 import { kvList } from "../../src/endpoint/kv.ts";
 import { ReadCache } from "../../src/server/reads/read-cache.ts";
-import type { Feed } from "../../src/state/reads/kv-replication-feed.ts";
+import type { KvFeedPage } from "../../src/state/reads/kv-replication-feed.ts";
 import { StateStore } from "../../src/state/store.ts";
-import { Watches } from "../../src/state/topic-waiters.ts";
+import { StoreWaiters } from "../../src/state/topic-waiters.ts";
 import { decodeBase64 } from "../../src/util/base64.ts";
 import { hex } from "../../src/util/bytes.ts";
 import { aclOn, withServer } from "../agent/acl/fixture.ts";
@@ -19,7 +19,7 @@ test("forged RPC: a pagination cursor cannot read outside the authorized prefix"
     for (const name of ["kv.range", "kv.changes"])
       for (const after of ["!", ["!"], 0]) {
         const args = { prefix: "z/", after, index: 1, versionsMax: 9, bytesMax: 999 };
-        const { Versions } = (await dc.call({ name, args, token })) as Feed;
+        const { Versions } = (await dc.call({ name, args, token })) as KvFeedPage;
         assert.deepEqual(
           Versions.map(({ Key }) => Key),
           ["z/own"],
@@ -84,7 +84,7 @@ test("forged RPC: changing the case of a node name does not reveal a hidden node
   }));
 
 test("forged RPC: long names count against the capacity of the read cache", () => {
-  const cache = new ReadCache(new Watches(), 100, { cacheBytes: 1 << 20 });
+  const cache = new ReadCache(new StoreWaiters(), 100, { cacheBytes: 1 << 20 });
   const state = new StateStore();
   const [first] = ["a", "b", "c"].map((letter) => cache.run(state, kvList, letter.repeat(100_000)));
   assert.equal(first?.fresh, false);

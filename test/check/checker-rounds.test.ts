@@ -1,7 +1,12 @@
 // A checker's rounds on a virtual clock: bursts, thresholds across sleeps, late and repeated alarms, and concurrency.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CheckRounds, type KeptResult, type RoundsEffect, type RoundsInput } from "../../src/check/checker-rounds.ts";
+import {
+  CheckRounds,
+  type CheckerMemory,
+  type RoundsEffect,
+  type RoundsInput,
+} from "../../src/check/checker-rounds.ts";
 import { boundedSpec } from "../../src/check/defaults-and-limits.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
@@ -21,7 +26,7 @@ class World {
   answer: (id: string) => CheckStatus = () => "passing";
   readonly ran: string[] = [];
   readonly told: string[] = [];
-  readonly kept = new Map<string, KeptResult>();
+  readonly kept = new Map<string, CheckerMemory>();
   readonly specs = new Map<string, CheckSpec>();
   writes = 0;
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { boundedSpec } from "../../src/check/defaults-and-limits.ts";
 import { checkSpec } from "../../src/check/spec-from-definition.ts";
 import { type CheckSpec, isSameSpec } from "../../src/check/spec.ts";
-import { type CheckDefinition, decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
+import { type ParsedCheck, decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { noTiming } from "../support/check-timing.ts";
 
@@ -130,6 +130,6 @@ for (const [body, wanted] of definitions) {
 
 test("a check definition without a type is refused", () => {
   const definition = decodeCheckDefinition({ Name: "c", TTL: "1s" }, { source: "http" });
-  const none: CheckDefinition = { ...definition, type: "" };
+  const none: ParsedCheck = { ...definition, type: "" };
   assert.throws(() => checkSpec(none), OperationalError);
 });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { findCommand, loadCommands } from "../../src/cli/command-table.ts";
 import { cliFeatures } from "../../src/features/commands.ts";
 import { flagsOf } from "../../src/cli/help.ts";
-import type { TransportOptions } from "../../src/cli/io.ts";
+import type { CliTransportOptions } from "../../src/cli/io.ts";
 import { FakeIo, run } from "./fake-io.ts";
 import { commandTable, runCli } from "../support/commands.ts";
 
@@ -313,14 +313,14 @@ test("the CLI reports invalid addresses and files before any request", async () 
 });
 
 test("the CLI uses the runtime's own HTTP transport when given a Unix socket or TLS certificates", async () => {
-  const given: TransportOptions[] = [];
+  const given: CliTransportOptions[] = [];
   const through = async (line: string): Promise<string[]> => {
     const io = new FakeIo(line.split(" "), { "GET /v1/catalog/datacenters": ["dc1"] });
     for (const name of ["ca", "dir/a.pem", "dir/b.pem", "cert", "key"])
       io.files.set(name, new TextEncoder().encode(name));
     io.env = { CONSUL_HTTP_SSL_VERIFY: "false" };
     const withTransport = Object.assign(io, {
-      transport: async (options: TransportOptions) => {
+      transport: async (options: CliTransportOptions) => {
         given.push(options);
         return io.fetch;
       },

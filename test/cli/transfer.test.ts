@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Sent } from "../../src/cli/io.ts";
 import { showProgress } from "../../src/cli/progress.ts";
-import { during, Transfer } from "../../src/cli/transfer.ts";
+import { during, PayloadTransfer } from "../../src/cli/transfer.ts";
 import { Transport } from "../../src/client/transport.ts";
 import { never, type Responder } from "../client/fake-agent.ts";
 import { FakeIo } from "./fake-io.ts";
@@ -35,11 +35,11 @@ class TerminalIo extends FakeIo {
 }
 
 /** Starts a transfer whose agent answers pings with `ping`. `outcome` is set once it has ended. */
-function start(ping: Responder, totalBytes: number | undefined, work: (transfer: Transfer) => Promise<unknown>) {
+function start(ping: Responder, totalBytes: number | undefined, work: (transfer: PayloadTransfer) => Promise<unknown>) {
   const io = new TerminalIo([], ping);
   const transport = new Transport({ address: "agent.test:8500", fetch: io.fetch, silenceMs: Infinity });
   const run = { io, outcome: "" };
-  void during(new Transfer(io, transport, "Moving", totalBytes), work).then(
+  void during(new PayloadTransfer(io, transport, "Moving", totalBytes), work).then(
     () => (run.outcome = "done"),
     (error: Error) => (run.outcome = error.message),
   );

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findCommand } from "../../src/cli/command-table.ts";
-import type { Command } from "../../src/cli/command.ts";
+import type { CliCommand } from "../../src/cli/command.ts";
 import { ignoredOperands } from "../../src/cli/operand-count.ts";
 import { parseWords } from "../../src/cli/run.ts";
 import { utf8 } from "../../src/util/bytes.ts";
@@ -87,7 +87,7 @@ test("every form of every usage line is accepted", async () => {
 });
 
 test("every example in the help is accepted", async () => {
-  const helps = listed.map(({ name, help = "" }: Command) => [name, help] as const);
+  const helps = listed.map(({ name, help = "" }: CliCommand) => [name, help] as const);
   assert.deepEqual(await complaintsAbout(helps), []);
 });
 

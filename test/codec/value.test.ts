@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, Decoder, encode, Encoder, LOG_ENTRY, SHARED } from "../../src/codec/value.ts";
+import { decode, ValueDecoder, encode, Encoder, LOG_ENTRY, SHARED } from "../../src/codec/value.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { AssertionError } from "../../src/util/assert.ts";
 import { hex } from "../../src/util/bytes.ts";
@@ -162,7 +162,7 @@ test("the binary codec reuses one buffer for several values in sequence", () => 
     encoder.write(repeat("x", 2_000_000));
     encoder.write(new Uint8Array(20_000));
     assert.equal(encoder.length, encoder.view().length);
-    const decoder = new Decoder(encoder.copy(), ordinary);
+    const decoder = new ValueDecoder(encoder.copy(), ordinary);
     assert.deepEqual(decoder.read(), { round });
     assert.equal((decoder.read() as string).length, 2_000_000);
     assert.equal(decoder.done, false);

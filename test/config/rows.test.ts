@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keyDocsIn } from "../../scripts/reference/key-docs.ts";
 import type { SettingValue } from "../../src/config/key-spec.ts";
 import { ignoredRows } from "../../src/config/settings/ignored.ts";
-import type { Fields, Row, RowContext } from "../../src/config/settings/row.ts";
+import type { NamedRows, SettingRow, RowContext } from "../../src/config/settings/row.ts";
 import { atLeast, block, duration, keysOf, readFields, reload, secret, shown } from "../../src/config/settings/row.ts";
 import { sanitise, showFields } from "../../src/config/debug-config.ts";
 import { agentFields, configKeys } from "../../src/config/schema.ts";
@@ -11,11 +11,11 @@ import { SettingReader } from "../../src/config/setting-reader.ts";
 import { built } from "./build.ts";
 
 class KettleRows {
-  boilTimeMs: Row<number> = duration("kettle.boil_time", { default: "90s", reload, shown, map: atLeast(1000) });
-  pin: Row<string> = secret("kettle.pin", { shown: "KettlePIN" });
-  restTimeMs: Row<number> = duration("kettle.rest_time");
+  boilTimeMs: SettingRow<number> = duration("kettle.boil_time", { default: "90s", reload, shown, map: atLeast(1000) });
+  pin: SettingRow<string> = secret("kettle.pin", { shown: "KettlePIN" });
+  restTimeMs: SettingRow<number> = duration("kettle.rest_time");
 }
-const fields: Fields = [["kettle", block(new KettleRows(), "Kettle.")]];
+const fields: NamedRows = [["kettle", block(new KettleRows(), "Kettle.")]];
 const keys = new Map(keysOf(fields.map(([, row]) => row)).map((key) => [key.path, key]));
 
 function read(given: Record<string, SettingValue>) {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import * as packets from "dns-packet";
 import type { DnsConfig } from "../../src/dns/config.ts";
 import { DnsService } from "../../src/dns/dns-service.ts";
-import type { DnsSource, Transport } from "../../src/dns/source.ts";
+import type { DnsSource, DnsTransport } from "../../src/dns/source.ts";
 import { Random } from "../../src/util/random.ts";
 import { DEFAULT_DNS_CONFIG } from "./default-config.ts";
 
@@ -14,7 +14,7 @@ export const WALL_MS = 1_767_225_600_000;
 export interface Ask {
   edns?: number;
   subnet?: string;
-  transport?: Transport;
+  transport?: DnsTransport;
   from?: string;
   id?: number;
   recursionDesired?: boolean;

@@ -10,7 +10,7 @@ import type {
   InstancesResult,
   NodeResult,
   PreparedQueryResult,
-  Transport,
+  DnsTransport,
   VirtualAddressResult,
 } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -55,7 +55,7 @@ export class MemorySource implements DnsSource {
   failure: Error | null = null;
   /** The address that the last prepared query was run for. */
   queriedFrom = "";
-  recurse?: (packet: Uint8Array, transport: Transport, recursor: string, timeoutMs: number) => Promise<Uint8Array>;
+  recurse?: (packet: Uint8Array, transport: DnsTransport, recursor: string, timeoutMs: number) => Promise<Uint8Array>;
 
   register(body: Registration): this {
     this.version += 1;

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as packets from "dns-packet";
-import { decodeMessage, encodeMessage, type Message } from "../../src/dns/message.ts";
+import { decodeMessage, encodeMessage, type DnsMessage } from "../../src/dns/message.ts";
 import { type ResourceRecord, TYPE } from "../../src/dns/record-types.ts";
 import { Random } from "../../src/util/random.ts";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 
-function message(fields: Partial<Message>): Message {
+function message(fields: Partial<DnsMessage>): DnsMessage {
   return {
     id: 1,
     response: true,

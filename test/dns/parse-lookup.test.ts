@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Lookup, parseQuestion, zones } from "../../src/dns/parse-lookup.ts";
+import { type DnsLookup, parseQuestion, zones } from "../../src/dns/parse-lookup.ts";
 import { TYPE } from "../../src/dns/record-types.ts";
 
 const own = zones("consul.", "alt.example.");
 const parse = (name: string, type: number = TYPE.A, recursors = false) =>
   parseQuestion(name, type, own, "dc1", recursors);
-const lookup = (name: string, type: number = TYPE.A): Lookup => parse(name, type).lookup;
+const lookup = (name: string, type: number = TYPE.A): DnsLookup => parse(name, type).lookup;
 
-const service = (name: string, more: object = {}): Lookup =>
-  ({ type: "service", service: name, tag: "", port: "", datacenter: "dc1", peer: "", ...more }) as Lookup;
-const node = (name: string, more: object = {}): Lookup =>
-  ({ type: "node", node: name, datacenter: "dc1", peer: "", ...more }) as Lookup;
-const invalid: Lookup = { type: "invalid" };
+const service = (name: string, more: object = {}): DnsLookup =>
+  ({ type: "service", service: name, tag: "", port: "", datacenter: "dc1", peer: "", ...more }) as DnsLookup;
+const node = (name: string, more: object = {}): DnsLookup =>
+  ({ type: "node", node: name, datacenter: "dc1", peer: "", ...more }) as DnsLookup;
+const invalid: DnsLookup = { type: "invalid" };
 
 test("DNS: service names are parsed with tags, RFC 2782 labels and locality", () => {
-  const rows: [string, Lookup][] = [
+  const rows: [string, DnsLookup][] = [
     ["db.service.consul", service("db")],
     ["DB.Service.Consul", service("db")],
     ["primary.db.service.consul", service("db", { tag: "primary" })],
@@ -49,7 +49,7 @@ test("DNS: SRV questions may omit the `service` label", () => {
 });
 
 test("DNS: node, mesh, virtual IP, query and literal address names are parsed", () => {
-  const rows: [string, Lookup][] = [
+  const rows: [string, DnsLookup][] = [
     ["foo.node.consul", node("foo")],
     ["foo.bar.node.consul", node("foo.bar")],
     ["foo.node.dc2.consul", node("foo", { datacenter: "dc2" })],

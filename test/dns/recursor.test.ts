@@ -2,22 +2,22 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeMessage, encodeMessage, type Message } from "../../src/dns/message.ts";
+import { decodeMessage, encodeMessage, type DnsMessage } from "../../src/dns/message.ts";
 import { RCODE, type ResourceRecord, TYPE } from "../../src/dns/record-types.ts";
 import { recursorAddress } from "../../src/dns/recursor.ts";
-import type { Transport } from "../../src/dns/source.ts";
+import type { DnsTransport } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { ask, askLater, lines, serviceFor } from "./ask.ts";
 import { MemorySource } from "./memory-source.ts";
 
 interface Asked {
   recursor: string;
-  transport: Transport;
+  transport: DnsTransport;
   timeoutMs: number;
-  query: Message;
+  query: DnsMessage;
 }
 
-type Reaction = (query: Message, transport: Transport) => Partial<Message> | null | Uint8Array;
+type Reaction = (query: DnsMessage, transport: DnsTransport) => Partial<DnsMessage> | null | Uint8Array;
 
 /** A catalog with scripted recursors. Null means no reply. */
 function recursing(reactions: Record<string, Reaction>): { source: MemorySource; asked: Asked[] } {

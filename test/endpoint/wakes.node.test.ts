@@ -6,7 +6,7 @@ import { ALL_RIGHTS } from "../../src/acl/rights.ts";
 import type { QueryEndpoint } from "../../src/endpoint/endpoint.ts";
 import type { Command } from "../../src/state/command.ts";
 import { StateStore } from "../../src/state/store.ts";
-import { type WatchHandle, Watches } from "../../src/state/topic-waiters.ts";
+import { type WatchHandle, StoreWaiters } from "../../src/state/topic-waiters.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
 import { FORMAT_VERSIONS } from "../../src/version.ts";
@@ -70,7 +70,7 @@ class Reader {
 
 class World {
   store = new StateStore();
-  readonly watches = new Watches();
+  readonly watches = new StoreWaiters();
   readonly woken = new Set<Reader>();
   #turn = 0;
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Admission, vetoOf } from "../../src/gossip/admission.ts";
+import { type MemberAdmission, vetoOf } from "../../src/gossip/admission.ts";
 import type { MemberTable } from "../../src/gossip/member-table.ts";
-import type { MemberRecord, MergeRule, Versions } from "../../src/gossip/types.ts";
+import type { MemberRecord, MergeRule, ProtocolVersions } from "../../src/gossip/types.ts";
 
-const versions: Versions = {
+const versions: ProtocolVersions = {
   protocolMin: 1,
   protocolMax: 1,
   protocolCurrent: 1,
@@ -26,7 +26,7 @@ const rule: MergeRule = {
   by: { tag: "role", value: "host" },
   message: "{name} is not of {other}'s",
 };
-const pool = (...members: MemberRecord[]): Admission => ({
+const pool = (...members: MemberRecord[]): MemberAdmission => ({
   versions,
   mergeRules: [rule],
   allowedNetworks: null,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CoordinateClient, estimatedRtt } from "../../src/gossip/coordinate.ts";
-import type { Coordinate } from "../../src/gossip/types.ts";
+import type { GossipCoordinate } from "../../src/gossip/types.ts";
 import { Random } from "../../src/util/random.ts";
 import { distance } from "../../src/util/vivaldi.ts";
 
@@ -159,8 +159,8 @@ test("network coordinates do not drift away from the origin over time", () => {
 test("an impossible round-trip time does not change a network coordinate", () => {
   const client = new CoordinateClient(new Random(1));
   const before = client.own;
-  const right: Coordinate = { Vec: [1, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 0.001 };
-  const rows: [string, Coordinate, number][] = [
+  const right: GossipCoordinate = { Vec: [1, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 0.001 };
+  const rows: [string, GossipCoordinate, number][] = [
     ["too few dimensions", { ...right, Vec: [1, 2] }, 0.01],
     ["no number", { ...right, Error: Number.NaN }, 0.01],
     ["infinite", { ...right, Height: Number.POSITIVE_INFINITY }, 0.01],
@@ -177,7 +177,7 @@ test("an impossible round-trip time does not change a network coordinate", () =>
 });
 
 test("a network coordinate's median filter ignores one slow sample among three", () => {
-  const other: Coordinate = { Vec: [0.01, 0, 0, 0, 0, 0, 0, 0], Error: 0.1, Adjustment: 0, Height: 1e-5 };
+  const other: GossipCoordinate = { Vec: [0.01, 0, 0, 0, 0, 0, 0, 0], Error: 0.1, Adjustment: 0, Height: 1e-5 };
   const steady = new CoordinateClient(new Random(1));
   const late = new CoordinateClient(new Random(1));
   for (const client of [steady, late]) for (let i = 0; i < 3; i += 1) client.update("x", other, 0.01);
@@ -188,15 +188,15 @@ test("a network coordinate's median filter ignores one slow sample among three",
 
 test("a coordinate that diverges is reset", () => {
   const client = new CoordinateClient(new Random(1));
-  const far: Coordinate = { Vec: Array.from({ length: 8 }, () => 1e200), Error: 0, Adjustment: 0, Height: 1e-5 };
+  const far: GossipCoordinate = { Vec: Array.from({ length: 8 }, () => 1e200), Error: 0, Adjustment: 0, Height: 1e-5 };
   client.update("x", far, 0.01);
   assert.equal(client.resets, 1);
   assert.ok(client.own.Vec.every((x) => x === 0));
 });
 
 test("gossip's round-trip estimate equals the shared distance function", () => {
-  const a: Coordinate = { Vec: [0.3, 0.4, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0.01, Height: 0.02 };
-  const b: Coordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: -0.04, Height: 0.03 };
+  const a: GossipCoordinate = { Vec: [0.3, 0.4, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0.01, Height: 0.02 };
+  const b: GossipCoordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: -0.04, Height: 0.03 };
   assert.ok(Math.abs(estimatedRtt(a, b) - distance(a, b)) < 1e-12);
   assert.ok(Math.abs(estimatedRtt(a, b) - 0.52) < 1e-12);
 });

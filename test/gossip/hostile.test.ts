@@ -13,7 +13,7 @@ import type {
   MemberRecord,
   Request,
   Update,
-  Versions,
+  ProtocolVersions,
 } from "../../src/gossip/types.ts";
 import { AssertionError } from "../../src/util/assert.ts";
 import { Random } from "../../src/util/random.ts";
@@ -353,7 +353,7 @@ test("gossip options have the right defaults, and contradictory options are refu
   const limits = (change: Partial<GossipLimits>): Partial<GossipOptions> => ({
     limits: { ...GOSSIP_LIMITS, ...change },
   });
-  const versions = (change: Partial<Versions>): Partial<GossipOptions> => ({
+  const versions = (change: Partial<ProtocolVersions>): Partial<GossipOptions> => ({
     versions: { ...optionsOf("me").versions, ...change },
   });
   const rows: [why: string, ...changes: Partial<GossipOptions>[]][] = [

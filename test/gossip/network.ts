@@ -12,13 +12,13 @@ import type {
   GossipTimings,
   MemberRow,
   Request,
-  Versions,
+  ProtocolVersions,
 } from "../../src/gossip/types.ts";
 import { Random } from "../../src/util/random.ts";
 import { Calendar } from "./calendar.ts";
 import { messageSize } from "./message-size.ts";
 
-export const VERSIONS: Versions = {
+export const VERSIONS: ProtocolVersions = {
   protocolMin: 1,
   protocolMax: 5,
   protocolCurrent: 2,

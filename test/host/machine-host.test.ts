@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Machine, MachineHost } from "../../src/host/machine-host.ts";
+import { type StateMachine, MachineHost } from "../../src/host/machine-host.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
@@ -8,7 +8,7 @@ type Input = string;
 type Effect = string;
 
 /** Echoes each input twice. The input `at N` sets a deadline. */
-class Echo implements Machine<Input, Effect> {
+class Echo implements StateMachine<Input, Effect> {
   deadline: number | null = null;
   step(now: number, input: Input): Effect[] {
     if (input === "throw") throw new Error("bug");

@@ -1,12 +1,12 @@
 // What the page shows of URLs, splits, booleans, lock holders and busy keys.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { History, linesOf } from "../../page/model/journal.ts";
+import { ReceivedHistory, linesOf } from "../../page/model/journal.ts";
 import { flipped, holderText, valueOf } from "../../page/model/keys.ts";
 import { weightsFault, withWeight } from "../../page/model/splits.ts";
 import { urlFault } from "../../page/model/urls.ts";
 import { addressOf, type ServiceRow } from "../../src/causes/catalog.ts";
-import { changeOf, type JournalRow } from "../../src/causes/changes.ts";
+import { changeOf, type ChangesRow } from "../../src/causes/changes.ts";
 import { registerUrl } from "../../src/client/discovery/url-service.ts";
 
 test("a registered URL is shown as it was given", async () => {
@@ -52,7 +52,7 @@ test("only true and false have a switch, and only short plain text names a holde
 });
 
 const START_MS = Date.UTC(2030, 0, 1);
-const write = (ms: number, Key: string, Before: object | null = {}, After: object = {}): JournalRow => ({
+const write = (ms: number, Key: string, Before: object | null = {}, After: object = {}): ChangesRow => ({
   Index: ms,
   Time: new Date(START_MS + ms).toISOString(),
   Kind: "kv",
@@ -60,11 +60,11 @@ const write = (ms: number, Key: string, Before: object | null = {}, After: objec
   Before,
   After,
 });
-const shown = ({ changes }: History): string[] =>
+const shown = ({ changes }: ReceivedHistory): string[] =>
   linesOf(changes).map(({ change, earlier }) => `${change.name} ${change.text} +${earlier}`);
 
 test("an hour of busy keys leaves one line for each, and every other change", () => {
-  const history = new History();
+  const history = new ReceivedHistory();
   history.add(write(0, "config"));
   history.add(write(1, "a", {}, { Session: "s" }));
   for (let at = 1; at <= 36_000; at++) history.add(write(at * 100 - 1, at % 2 ? "a" : "b"));
@@ -79,7 +79,7 @@ test("an hour of busy keys leaves one line for each, and every other change", ()
 });
 
 test("a few changes, and changes with long pauses, are not folded", () => {
-  const history = new History();
+  const history = new ReceivedHistory();
   for (let at = 0; at < 8; at++) history.add(write(at * 301_000, "slow"));
   for (let at = 0; at < 5; at++) history.add(write(3_000_000 + at, "few"));
   assert.equal(shown(history).length, 13);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { addressOf, dashboardUrl, placeOf } from "../../page/model/address.ts";
-import type { JournalRow } from "../../src/causes/changes.ts";
+import type { ChangesRow } from "../../src/causes/changes.ts";
 import { diffLines, mergeLines } from "../../page/model/diff.ts";
-import { History } from "../../page/model/journal.ts";
+import { ReceivedHistory } from "../../page/model/journal.ts";
 import { formatJson, jsonFault, scalarWarning } from "../../page/model/json.ts";
 import { batchesOf } from "../../page/model/key-writes.ts";
 import { childrenOf, textOf, valueOf } from "../../page/model/keys.ts";
@@ -15,8 +15,8 @@ import { build, check } from "../causes/rows.ts";
 test("web page: a failing check shows the last related change of the preceding minute as a hint", () => {
   const failing = check("a", "web", "critical");
   const catalog = build(failing).read();
-  const history = new History();
-  const add = (seconds: number, Kind: JournalRow["Kind"], Key: string, Before = {}, After = {}): void =>
+  const history = new ReceivedHistory();
+  const add = (seconds: number, Kind: ChangesRow["Kind"], Key: string, Before = {}, After = {}): void =>
     history.add({ Index: seconds, Time: new Date(seconds * 1000).toISOString(), Kind, Key, Before, After });
   add(50, "kv", "config/web/db");
   add(90, "kv", "config/website/db");

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogOf, nextFailure, percent, timeSpent, timesText } from "../../page/model/availability.ts";
-import { connectionsOf, deciding, pairText, permissionText, type Rule } from "../../page/model/intentions.ts";
+import { connectionsOf, deciding, pairText, permissionText, type IntentionRule } from "../../page/model/intentions.ts";
 import { startTestAgent } from "../support/agent.ts";
 
-const rule = (SourceName: string, DestinationName: string, Action = "allow", SourcePeer?: string): Rule => ({
+const rule = (SourceName: string, DestinationName: string, Action = "allow", SourcePeer?: string): IntentionRule => ({
   SourceName,
   DestinationName,
   Action,

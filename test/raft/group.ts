@@ -8,12 +8,12 @@ import type {
   Entry,
   HardState,
   Message,
-  Outgoing,
+  OutgoingMessage,
   RaftEffect,
   RaftInput,
   RaftLimits,
   RaftTimings,
-  Server,
+  GroupServer,
   SnapshotPoint,
 } from "../../src/raft/types.ts";
 
@@ -44,7 +44,7 @@ export function bootstrapEntry(configuration: Configuration): Entry {
 export const isWitnessId = (id: string): boolean => id.startsWith("w");
 
 export function configurationOf(voters: readonly string[], nonVoters: readonly string[] = []): Configuration {
-  const serverOf = (id: string, voter: boolean): Server => ({
+  const serverOf = (id: string, voter: boolean): GroupServer => ({
     id,
     address: `${id}:8300`,
     voter,
@@ -204,7 +204,7 @@ export class Member {
     }
   }
 
-  #send(then: readonly Outgoing[]): void {
+  #send(then: readonly OutgoingMessage[]): void {
     for (const { to, message } of then) this.group.post(this.id, to, message);
   }
 

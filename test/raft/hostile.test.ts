@@ -1,7 +1,7 @@
 // Late, duplicated and malicious messages are dropped and counted. They never throw or change committed entries.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { DropReason, Message, RaftInput } from "../../src/raft/types.ts";
+import type { RaftDropReason, Message, RaftInput } from "../../src/raft/types.ts";
 import { Random } from "../../src/util/random.ts";
 import { configurationOf } from "./group.ts";
 import { append, commands, Machine, ok } from "./machine.ts";
@@ -54,7 +54,7 @@ for (const [what, message] of malformed) {
   });
 }
 
-const dropped: [DropReason, string, (machine: Machine) => void][] = [
+const dropped: [RaftDropReason, string, (machine: Machine) => void][] = [
   ["malformed", "from itself", (machine) => machine.from("a", append({}))],
   ["malformed", "without a sender", (machine) => machine.from("", append({}))],
   [

@@ -8,7 +8,7 @@ import type {
   Entry,
   HardState,
   Message,
-  Outgoing,
+  OutgoingMessage,
   RaftEffect,
   RaftInput,
   RaftLimits,
@@ -75,7 +75,7 @@ export class Machine {
     return effects;
   }
 
-  #done(effect: { token: number; then: readonly Outgoing[] }): RaftEffect[] {
+  #done(effect: { token: number; then: readonly OutgoingMessage[] }): RaftEffect[] {
     const effects = this.step({ type: "persisted", token: effect.token });
     return [...effects, ...effect.then.map(({ to, message }): RaftEffect => ({ type: "send", to, message }))];
   }

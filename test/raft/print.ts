@@ -1,5 +1,5 @@
 // How transcripts and failing seeds show entries, messages, inputs and effects: one short line each.
-import type { Configuration, Entry, Message, Outgoing, RaftEffect, RaftInput } from "../../src/raft/types.ts";
+import type { Configuration, Entry, Message, OutgoingMessage, RaftEffect, RaftInput } from "../../src/raft/types.ts";
 import { decodeConfiguration } from "../../src/raft/configuration.ts";
 
 const decoder = new TextDecoder();
@@ -77,7 +77,7 @@ export function printInput(input: RaftInput): string {
   }
 }
 
-function printThen(then: readonly Outgoing[]): string {
+function printThen(then: readonly OutgoingMessage[]): string {
   return then.map(({ to, message }) => `\n    then to ${to}: ${printMessage(message)}`).join("");
 }
 

@@ -1,14 +1,14 @@
 // Transcripts of the replicator machine, with a source that answers, fails, hangs or has more data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Kind, ReplicationPlan, ReplicationProblem } from "../../src/replicator/replicated-kind.ts";
+import type { ReplicatedKind, ReplicationPlan, ReplicationProblem } from "../../src/replicator/replicated-kind.ts";
 import { Replicator, type ReplicatorInput, type ReplicatorTimings } from "../../src/replicator/replicator.ts";
 import { Random } from "../../src/util/random.ts";
 
 const TIMINGS: ReplicatorTimings = { retryMinMs: 100, retryMaxMs: 1000, paceMs: 50 };
 
 /** Replicates the source's numbers, two at a time. */
-class Numbers implements Kind<number, readonly number[], readonly number[]> {
+class Numbers implements ReplicatedKind<number, readonly number[], readonly number[]> {
   readonly here: number[] = [];
   index = 0;
   begin(): void {

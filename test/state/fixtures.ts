@@ -3,7 +3,7 @@
 import type { CatalogRegister } from "../../src/state/commands/catalog.ts";
 import type { Command, CommandResult, CommandValue } from "../../src/state/command.ts";
 import { type Applied, StateStore } from "../../src/state/store.ts";
-import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/commands/txn.ts";
+import type { TxnCatalogVerb, TxnKVVerb, StoreTxnOperation } from "../../src/state/commands/txn.ts";
 import type {
   HealthCheck,
   Node,
@@ -152,7 +152,7 @@ export const op = {
     verb: TxnKVVerb,
     key: string,
     more: { value?: string; flags?: Uint64; index?: Uint64; session?: string } = {},
-  ): TxnOperation => ({
+  ): StoreTxnOperation => ({
     kind: "kv",
     verb,
     key,
@@ -161,19 +161,19 @@ export const op = {
     index: more.index ?? 0,
     session: more.session ?? "",
   }),
-  node: (verb: TxnCatalogVerb, input: Unindexed<Node>, index: Uint64 = 0): TxnOperation => ({
+  node: (verb: TxnCatalogVerb, input: Unindexed<Node>, index: Uint64 = 0): StoreTxnOperation => ({
     kind: "node",
     verb,
     node: input,
     index,
   }),
-  service: (verb: TxnCatalogVerb, input: Unindexed<NodeService>, index: Uint64 = 0): TxnOperation => ({
+  service: (verb: TxnCatalogVerb, input: Unindexed<NodeService>, index: Uint64 = 0): StoreTxnOperation => ({
     kind: "service",
     verb,
     service: input,
     index,
   }),
-  check: (verb: TxnCatalogVerb, input: Unindexed<HealthCheck>, index: Uint64 = 0): TxnOperation => ({
+  check: (verb: TxnCatalogVerb, input: Unindexed<HealthCheck>, index: Uint64 = 0): StoreTxnOperation => ({
     kind: "check",
     verb,
     check: input,

@@ -1,7 +1,7 @@
 // Generates random store commands. They use only a few names, so that they often affect the same records.
 import type { Command } from "../../src/state/command.ts";
 import type { StateStore } from "../../src/state/store.ts";
-import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/commands/txn.ts";
+import type { TxnCatalogVerb, TxnKVVerb, StoreTxnOperation } from "../../src/state/commands/txn.ts";
 import { ADDED_KV_VERBS } from "../../src/types/txn-verbs.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
 
@@ -191,7 +191,7 @@ export class Generator {
     }
   }
 
-  operation(): TxnOperation {
+  operation(): StoreTxnOperation {
     const { next } = this;
     const name = pick(next, NODES);
     switch (next(6)) {
@@ -250,7 +250,7 @@ export class ExpiringGenerator extends Generator {
     }
   }
 
-  #keyOperation(): TxnOperation {
+  #keyOperation(): StoreTxnOperation {
     const { next } = this;
     const key = pick(next, KEYS);
     const index = this.index(this.store.kvGet(key).value);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { KVKind } from "../../src/replicator/kv.ts";
 import type { Command } from "../../src/state/command.ts";
 import { linkKey } from "../../src/state/commands/federation.ts";
-import type { Feed } from "../../src/state/reads/kv-replication-feed.ts";
+import type { KvFeedPage } from "../../src/state/reads/kv-replication-feed.ts";
 import type { KVReplicated } from "../../src/state/commands/kv-replication-apply.ts";
 import { StateStore } from "../../src/state/store.ts";
 import type { KVRuleInput } from "../../src/types/records.ts";
@@ -13,7 +13,7 @@ import { Random } from "../../src/util/random.ts";
 import { bytes, kv, Log, register, session, text } from "./fixtures.ts";
 
 const LIMITS = { versionsMax: 3, bytesMax: 1_000_000 };
-const shown = ({ Versions }: Feed): string =>
+const shown = ({ Versions }: KvFeedPage): string =>
   Versions.map(({ Key, Value }) => `${Key}=${text(Value) ?? "-"}`).join(" ");
 
 test("KV change feed: changes and deletions come in order, in pages", () => {

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BPlusTree } from "../../src/state/storage/bplus-tree.ts";
 import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
-import type { TxnOperation } from "../../src/state/commands/txn.ts";
-import { Watches } from "../../src/state/topic-waiters.ts";
+import type { StoreTxnOperation } from "../../src/state/commands/txn.ts";
+import { StoreWaiters } from "../../src/state/topic-waiters.ts";
 import { kv, Log, op, register, session } from "./fixtures.ts";
 
 const SESSION = "11111111-1111-1111-1111-111111111111";
 const keysUnder = (prefix: string): string[] => Array.from({ length: 2500 }, (_, at) => prefix + at).sort();
-const transact = (log: Log, operations: TxnOperation[]) => log.apply({ type: "txn", operations });
+const transact = (log: Log, operations: StoreTxnOperation[]) => log.apply({ type: "txn", operations });
 
 function filled(): Log {
   const log = new Log();
@@ -28,7 +28,7 @@ function contents(log: Log): unknown[] {
   return [now(), log.apply({ type: "session.destroy", id: SESSION }), reap(), now()];
 }
 
-const around = (remove: (prefix: string) => TxnOperation[]): TxnOperation[] => [
+const around = (remove: (prefix: string) => StoreTxnOperation[]): StoreTxnOperation[] => [
   op.kv("set", "a/1", { value: "changed" }),
   op.kv("set", "c"),
   ...remove("a/"),
@@ -82,7 +82,7 @@ test("a tree delete and its rollback need far fewer map writes than there are ke
 
 test("deleting a tree wakes only the watchers of its keys and of enclosing prefixes", () => {
   const log = filled();
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   const inside = [kvTopic("a/5"), ...["", "a", "a/", "a/24"].map(kvPrefixTopic)];
   const outside = [...["a", "a0", "b/5"].map(kvTopic), ...["a0", "b/"].map(kvPrefixTopic), "nodes"];
   const woken = new Set<string>();

@@ -4,10 +4,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Change, topicsOf } from "../../src/state/change.ts";
-import type { Read } from "../../src/state/reads/results.ts";
+import type { StoreRead } from "../../src/state/reads/results.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { wholeOf } from "../../src/state/topic.ts";
-import { Watches } from "../../src/state/topic-waiters.ts";
+import { StoreWaiters } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck } from "../../src/types/records.ts";
 import { canonical, freeze, random } from "./fixtures.ts";
 import { ExpiringGenerator, Generator, KEYS, NODES, PREFIXES, QUERIES, SERVICES, SESSIONS } from "./generator.ts";
@@ -16,7 +16,7 @@ import { Model } from "./model.ts";
 /** One question, asked of the store and of the model. */
 interface Question {
   name: string;
-  ask(store: StateStore): Read<unknown>;
+  ask(store: StateStore): StoreRead<unknown>;
   expect(model: Model): unknown;
 }
 
@@ -314,7 +314,7 @@ function questions(): Question[] {
 interface Waiting {
   question: Question;
   text: string;
-  read: Read<unknown>;
+  read: StoreRead<unknown>;
   woken: boolean;
 }
 
@@ -343,7 +343,7 @@ function run(seed: number, steps: number, isExpiring = false): void {
   let store = new StateStore();
   const model = new Model();
   const generator = isExpiring ? new ExpiringGenerator(next, store) : new Generator(next, store);
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   const shadow = new Shadow();
   const waiting: Waiting[] = questions().map((question) => {
     const read = question.ask(store);

@@ -2,7 +2,7 @@
 // tracks only the records' own indexes. The random test compares the store with it.
 
 import type { Command } from "../../src/state/command.ts";
-import type { TxnOperation, TxnOutcome, TxnResult } from "../../src/state/commands/txn.ts";
+import type { StoreTxnOperation, StoreTxnOutcome, StoreTxnResult } from "../../src/state/commands/txn.ts";
 import type {
   ConfigEntry,
   HealthCheck,
@@ -72,7 +72,7 @@ export class Model {
     try {
       const value = this.#run(command);
       this.#endDoomed();
-      if (command.type === "txn" && (value as TxnOutcome).Errors !== null) this.state = before;
+      if (command.type === "txn" && (value as StoreTxnOutcome).Errors !== null) this.state = before;
       return value;
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
@@ -425,8 +425,8 @@ export class Model {
 
   // Transactions.
 
-  #txn(operations: readonly TxnOperation[]): TxnOutcome {
-    const Results: TxnResult[] = [];
+  #txn(operations: readonly StoreTxnOperation[]): StoreTxnOutcome {
+    const Results: StoreTxnResult[] = [];
     const Errors: { OpIndex: number; What: string }[] = [];
     for (const [OpIndex, operation] of operations.entries()) {
       try {
@@ -440,7 +440,7 @@ export class Model {
     return Errors.length > 0 ? { Results: null, Errors } : { Results, Errors: null };
   }
 
-  #operation(operation: TxnOperation): TxnResult[] {
+  #operation(operation: StoreTxnOperation): StoreTxnResult[] {
     const { state } = this;
     const { index } = operation;
     if (operation.kind === "kv") return this.#kvOperation(operation);
@@ -501,11 +501,11 @@ export class Model {
     return [{ Check: state.checks.get(at)! }];
   }
 
-  #kvOperation(operation: Extract<TxnOperation, { kind: "kv" }>): TxnResult[] {
+  #kvOperation(operation: Extract<StoreTxnOperation, { kind: "kv" }>): StoreTxnResult[] {
     const { key: name, value, flags, index, session } = operation;
     const { kv } = this.state;
     const found = this.#live(name);
-    const bare = (entry: KVEntry | null, failure: string): TxnResult[] => {
+    const bare = (entry: KVEntry | null, failure: string): StoreTxnResult[] => {
       if (entry === null) throw new Refused(failure);
       return [{ KV: { ...entry, Value: null } }];
     };

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
-import { Watches } from "../../src/state/topic-waiters.ts";
+import { StoreWaiters } from "../../src/state/topic-waiters.ts";
 
 test("a watch waiter wakes once for any of its topics, and is then removed", () => {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   let woken = 0;
   watches.add(["nodes", "service:web"], 0, () => woken++);
   watches.notify(["service:db", kvTopic("nodes")], 2);
@@ -17,7 +17,7 @@ test("a watch waiter wakes once for any of its topics, and is then removed", () 
 });
 
 test("a watch waiter ignores changes at or below its index", () => {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   let woken = 0;
   watches.add(["nodes"], 10, () => woken++);
   watches.notify(["nodes"], 9);
@@ -39,7 +39,7 @@ test("a watch waiter on a prefix of any length wakes for keys under that prefix"
     ["a/b/c", "a/b/cde", true],
   ];
   for (const [prefix, key, wakes] of table) {
-    const watches = new Watches();
+    const watches = new StoreWaiters();
     let woken = 0;
     watches.add([kvPrefixTopic(prefix)], 0, () => woken++);
     watches.add([kvPrefixTopic("zz")], 0, () => assert.fail("another prefix"));
@@ -50,7 +50,7 @@ test("a watch waiter on a prefix of any length wakes for keys under that prefix"
 });
 
 test("a cancelled watch waiter never wakes, even if cancelled during the same notification", () => {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   const woken: string[] = [];
   const first = watches.add(["nodes"], 0, () => woken.push("first"));
   watches.add(["nodes"], 0, () => {
@@ -65,7 +65,7 @@ test("a cancelled watch waiter never wakes, even if cancelled during the same no
 });
 
 test("watch waiters wake in order, and a waiter added during a notification waits for the next", () => {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   const woken: number[] = [];
   for (let i = 0; i < 5; i++) {
     watches.add(["nodes"], 0, () => {
@@ -80,7 +80,7 @@ test("watch waiters wake in order, and a waiter added during a notification wait
 });
 
 test("a listener for all changes runs once per notification, before any watch waiter, until cancelled", () => {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   const calls: string[] = [];
   watches.add(["nodes"], 0, () => calls.push("wake"));
   const handle = watches.onTouch(["nodes", "service:web", kvPrefixTopic("a")], () => calls.push("touch"));
@@ -95,7 +95,7 @@ test("a listener for all changes runs once per notification, before any watch wa
 });
 
 test("notifying all watch waiters wakes every waiter, regardless of its index", () => {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   let woken = 0;
   watches.add(["nodes"], 1e12, () => woken++);
   watches.add([kvPrefixTopic("a"), kvTopic("b")], 0, () => woken++);
@@ -105,7 +105,7 @@ test("notifying all watch waiters wakes every waiter, regardless of its index", 
 });
 
 test("a change wakes each waiter on its topic once, and no waiter on other topics", () => {
-  const watches = new Watches();
+  const watches = new StoreWaiters();
   let one = 0;
   let own = 0;
   for (let i = 0; i < 10_000; i++) watches.add(["service:web", "nodes"], 0, () => one++);

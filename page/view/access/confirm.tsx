@@ -8,7 +8,7 @@ import { notify, notifyError } from "../../data/notices.ts";
 import { datacenter, go, href } from "../../data/place.ts";
 import { writes } from "../../data/reads.ts";
 import { type AclRecord, idOf, titleOf } from "../../model/acl-records.ts";
-import { bindingOf, type Kind, NOUNS, warningsOf } from "../../model/acl-words.ts";
+import { bindingOf, type AclRecordKind, NOUNS, warningsOf } from "../../model/acl-words.ts";
 import { count } from "../../model/words.ts";
 import { closeDialog, Dialog, dialog } from "../dialog.tsx";
 import { Effect, whyUnchecked } from "./preview.tsx";
@@ -20,14 +20,14 @@ export interface Checked {
 }
 
 /** Asks what saving `draft` would do, or deleting the record if it is null. */
-export const check = (kind: Kind, id: string, draft: AclRecord | null, where?: string): Promise<Checked> =>
+export const check = (kind: AclRecordKind, id: string, draft: AclRecord | null, where?: string): Promise<Checked> =>
   readPreview(kind, id, draft, where).then(
     (preview) => ({ preview, warnings: warningsOf(preview) }),
     (error: unknown) => ({ warnings: [whyUnchecked(error)] }),
   );
 
 /** The check just before a write. In a secondary, it also warns of access that would be lost in the primary. */
-export async function lastCheck(kind: Kind, base: AclRecord, draft: AclRecord | null): Promise<Checked> {
+export async function lastCheck(kind: AclRecordKind, base: AclRecord, draft: AclRecord | null): Promise<Checked> {
   const primary = isGlobal(kind, base) ? await readPrimary() : "";
   const [here, there] = await Promise.all([
     check(kind, idOf(base), draft),
@@ -105,7 +105,7 @@ export function Confirm({ title, verb, children, run }: Question) {
 }
 
 /** The warnings and the effect, for a dialog. */
-export const Outcome = ({ kind, of }: { kind: Kind; of: Checked }) => (
+export const Outcome = ({ kind, of }: { kind: AclRecordKind; of: Checked }) => (
   <>
     <Warnings of={of} />
     {of.preview && (
@@ -116,7 +116,7 @@ export const Outcome = ({ kind, of }: { kind: Kind; of: Checked }) => (
   </>
 );
 
-async function consequenceOf(kind: Kind, record: AclRecord): Promise<string> {
+async function consequenceOf(kind: AclRecordKind, record: AclRecord): Promise<string> {
   if (kind === "binding-rules") return `New logins will no longer get ${bindingOf(record)}. Existing tokens keep it.`;
   if (kind === "tokens") return "Requests with its secret will be refused.";
   if (kind !== "auth-methods") return `It will be removed from every ${kind === "roles" ? "" : "role and "}token.`;
@@ -125,7 +125,7 @@ async function consequenceOf(kind: Kind, record: AclRecord): Promise<string> {
   return `This also deletes its ${count(rules.length, "binding rule")}, and every token that its logins created.`;
 }
 
-export async function askToDelete(kind: Kind, record: AclRecord): Promise<void> {
+export async function askToDelete(kind: AclRecordKind, record: AclRecord): Promise<void> {
   const id = idOf(record);
   const what = `the ${NOUNS[kind]} ${titleOf(record)}`;
   if (kind === "tokens" && (await get<AclRecord>("acl/token/self").catch(() => null))?.AccessorID === id)

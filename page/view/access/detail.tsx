@@ -3,11 +3,11 @@ import type { ComponentChildren } from "preact";
 import { readRecord } from "../../data/access.ts";
 import { agent } from "../../data/agent.ts";
 import { go, href } from "../../data/place.ts";
-import { type Reading, useRead } from "../../data/reads.ts";
+import { type PageReading, useRead } from "../../data/reads.ts";
 import { canWrite } from "../../data/rights.ts";
 import { configText, isBuiltIn } from "../../model/acl-edits.ts";
 import { type AclRecord, titleOf } from "../../model/acl-records.ts";
-import { bindingOf, GRANT_NOUNS, grantsOf, type Kind, NOUNS, pluralOf } from "../../model/acl-words.ts";
+import { bindingOf, GRANT_NOUNS, grantsOf, type AclRecordKind, NOUNS, pluralOf } from "../../model/acl-words.ts";
 import { exactTime } from "../../model/words.ts";
 import { Viewer } from "../editor.tsx";
 import { Bar, Button, Empty, Facts, Head, Split } from "../parts.tsx";
@@ -17,14 +17,15 @@ import { Explain } from "./explain.tsx";
 import { READ_RULE, readOnlyHint } from "./list.tsx";
 import { NewSecret } from "./new-secret.tsx";
 
-const useRecord = (kind: Kind, id: string): Reading<AclRecord | null> => useRead(id, () => readRecord(kind, id));
+const useRecord = (kind: AclRecordKind, id: string): PageReading<AclRecord | null> =>
+  useRead(id, () => readRecord(kind, id));
 
-export const NotFound = ({ kind }: { kind: Kind }) => (
+export const NotFound = ({ kind }: { kind: AclRecordKind }) => (
   <Empty>There is no such {NOUNS[kind]}. It may have been deleted.</Empty>
 );
 
 /** A heading with a link to the list. */
-export const Title = ({ kind, children }: { kind: Kind; children: ComponentChildren }) => (
+export const Title = ({ kind, children }: { kind: AclRecordKind; children: ComponentChildren }) => (
   <>
     <a class="up" href={href("acls", kind)}>
       {pluralOf(kind)}/
@@ -47,7 +48,7 @@ const link = (path: string, text: string, query?: Record<string, string>) => (
   </a>
 );
 
-export function Detail({ kind, id }: { kind: Kind; id: string }) {
+export function Detail({ kind, id }: { kind: AclRecordKind; id: string }) {
   const state = useRecord(kind, id);
   const record = state.value;
   const facts = record && [
@@ -149,7 +150,7 @@ const Rules = ({ of, via = "" }: { of: AclRecord; via?: string }) => (
   </>
 );
 
-function LinkedRules({ kind, id, via }: { kind: Kind; id: string; via: string }) {
+function LinkedRules({ kind, id, via }: { kind: AclRecordKind; id: string; via: string }) {
   const { value } = useRecord(kind, id);
   return value ? <Rules of={value} via={via} /> : null;
 }

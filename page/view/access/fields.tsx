@@ -6,7 +6,7 @@ import { readList } from "../../data/access.ts";
 import { useRead } from "../../data/reads.ts";
 import { configFrom, configText, HIDDEN, isBuiltIn } from "../../model/acl-edits.ts";
 import { type AclRecord, idOf } from "../../model/acl-records.ts";
-import type { Kind } from "../../model/acl-words.ts";
+import type { AclRecordKind } from "../../model/acl-words.ts";
 import { Missing } from "../sign-in.tsx";
 import { CodeField } from "./code-field.tsx";
 import { GrantFields } from "./grant-fields.tsx";
@@ -233,7 +233,7 @@ function BindingRule(of: FieldProps) {
   );
 }
 
-export const FIELDS: Record<Kind, FunctionComponent<FieldProps>> = {
+export const FIELDS: Record<AclRecordKind, FunctionComponent<FieldProps>> = {
   tokens: Token,
   policies: Policy,
   roles: Role,
@@ -242,7 +242,7 @@ export const FIELDS: Record<Kind, FunctionComponent<FieldProps>> = {
 };
 
 /** What a new record starts as. */
-export const BLANK: Record<Kind, AclRecord> = {
+export const BLANK: Record<AclRecordKind, AclRecord> = {
   tokens: {},
   policies: {},
   roles: {},

@@ -6,7 +6,7 @@ import { datacenter, hasDraft, href, replace } from "../../data/place.ts";
 import { isOnline, useRead } from "../../data/reads.ts";
 import { changedFields, mergeEdits, recordText } from "../../model/acl-edits.ts";
 import { type AclRecord, idOf, titleOf } from "../../model/acl-records.ts";
-import { type Kind, NOUNS } from "../../model/acl-words.ts";
+import { type AclRecordKind, NOUNS } from "../../model/acl-words.ts";
 import { diffLines } from "../../model/diff.ts";
 import { dialog } from "../dialog.tsx";
 import { Button, Diff, Head } from "../parts.tsx";
@@ -16,10 +16,10 @@ import { BLANK, FIELDS } from "./fields.tsx";
 import { Effect, useSettled } from "./preview.tsx";
 
 /** Changes to the other kinds affect only later logins. */
-const hasEffect = (kind: Kind): boolean => kind === "tokens" || kind === "policies" || kind === "roles";
+const hasEffect = (kind: AclRecordKind): boolean => kind === "tokens" || kind === "policies" || kind === "roles";
 
 /** The latest check of the draft, and whether the draft has changed since. */
-function useCheck(kind: Kind, id: string, draft: AclRecord): { checked?: Checked; isOld: boolean } {
+function useCheck(kind: AclRecordKind, id: string, draft: AclRecord): { checked?: Checked; isOld: boolean } {
   const text = hasEffect(kind)
     ? JSON.stringify({ ...draft, Name: undefined, Description: undefined, ExpirationTTL: undefined })
     : "";
@@ -40,7 +40,7 @@ function useCheck(kind: Kind, id: string, draft: AclRecord): { checked?: Checked
 }
 
 /** `stored` is null for a new record. */
-export function Form({ kind, stored }: { kind: Kind; stored: AclRecord | null }) {
+export function Form({ kind, stored }: { kind: AclRecordKind; stored: AclRecord | null }) {
   const [base, setBase] = useState(stored);
   const [draft, setDraft] = useState(stored ?? BLANK[kind]);
   const [failure, setFailure] = useState<unknown>();

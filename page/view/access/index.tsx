@@ -6,7 +6,7 @@ import { place } from "../../data/place.ts";
 import { useRead } from "../../data/reads.ts";
 import { may } from "../../data/rights.ts";
 import type { AclRecord } from "../../model/acl-records.ts";
-import { type Kind, NOUNS } from "../../model/acl-words.ts";
+import { type AclRecordKind, NOUNS } from "../../model/acl-words.ts";
 import { Empty, Head } from "../parts.tsx";
 import { Missing } from "../sign-in.tsx";
 import { Detail, NotFound } from "./detail.tsx";
@@ -15,7 +15,7 @@ import { List, READ_RULE } from "./list.tsx";
 
 export function Access({ name }: { name: string }) {
   const [given = "", id = ""] = name.split("/");
-  const kind = Object.hasOwn(NOUNS, given) ? (given as Kind) : "tokens";
+  const kind = Object.hasOwn(NOUNS, given) ? (given as AclRecordKind) : "tokens";
   if (!agent.value?.ACLs)
     return (
       <div class="pane">
@@ -29,7 +29,7 @@ export function Access({ name }: { name: string }) {
 }
 
 /** The form stays once it is open, so that no later read can take a draft away. */
-function Edit({ kind, id }: { kind: Kind; id: string }) {
+function Edit({ kind, id }: { kind: AclRecordKind; id: string }) {
   const first = useRef<Promise<AclRecord | null> | null>(null);
   const read = (): Promise<AclRecord | null> =>
     (first.current ??= readRecord(kind, id, true).catch((error) => {

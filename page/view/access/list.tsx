@@ -4,7 +4,7 @@ import { go, href, parameter } from "../../data/place.ts";
 import { useRead } from "../../data/reads.ts";
 import { canWrite, may, whyReadOnly } from "../../data/rights.ts";
 import { type AclRecord, idOf, titleOf } from "../../model/acl-records.ts";
-import { bindingOf, grantsOf, type Kind, NOUNS, pluralOf } from "../../model/acl-words.ts";
+import { bindingOf, grantsOf, type AclRecordKind, NOUNS, pluralOf } from "../../model/acl-words.ts";
 import { textFilter } from "../../model/search.ts";
 import { byName, count } from "../../model/words.ts";
 import { Bar, Button, Copy, Empty, Filter, Head, Split } from "../parts.tsx";
@@ -21,7 +21,7 @@ const grantNames = (record: AclRecord): string =>
     .join(", ");
 
 /** The title and the text of the second column. */
-const ABOUT: Record<Kind, [string, (record: AclRecord) => string]> = {
+const ABOUT: Record<AclRecordKind, [string, (record: AclRecord) => string]> = {
   tokens: ["Gets its rules from", grantNames],
   policies: ["Description", ({ Description = "" }) => Description],
   roles: ["Gets its rules from", grantNames],
@@ -33,7 +33,7 @@ const ABOUT: Record<Kind, [string, (record: AclRecord) => string]> = {
 export const readOnlyHint = (): string | false =>
   whyReadOnly.value === "" && may("write", "acl") === false && 'To make changes, your token needs acl = "write"';
 
-export function List({ kind }: { kind: Kind }) {
+export function List({ kind }: { kind: AclRecordKind }) {
   const words = useSettled(kind === "tokens" ? parameter("q").slice(0, 512) : "");
   const list = useRead(kind, () => readList(kind, words), words);
   const { rows: all = [], total = 0, matching } = list.value ?? {};
@@ -57,7 +57,7 @@ export function List({ kind }: { kind: Kind }) {
         </p>
       )}
       <Bar>
-        {(Object.keys(NOUNS) as Kind[]).map((each) => (
+        {(Object.keys(NOUNS) as AclRecordKind[]).map((each) => (
           <a class="chip" href={href("acls", each)} aria-current={each === kind}>
             {pluralOf(each).replace(/./, (first) => first.toUpperCase())}
           </a>

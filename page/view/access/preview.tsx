@@ -4,7 +4,7 @@ import type { AclPreview, PermissionChanges } from "../../../src/types/acl-previ
 import { isUnsupported } from "../../data/access.ts";
 import { messageOf } from "../../data/agent.ts";
 import { titleOf } from "../../model/acl-records.ts";
-import { changeText, type Kind, NOUNS } from "../../model/acl-words.ts";
+import { changeText, type AclRecordKind, NOUNS } from "../../model/acl-words.ts";
 import { count } from "../../model/words.ts";
 
 const TYPING_MS = 250;
@@ -37,7 +37,13 @@ const Changes = ({ title, of: { Changes: changes, ChangeCount } }: { title: stri
   </div>
 );
 
-export function Effect({ kind, preview: { Alone, Users, Unchanged, Groups } }: { kind: Kind; preview: AclPreview }) {
+export function Effect({
+  kind,
+  preview: { Alone, Users, Unchanged, Groups },
+}: {
+  kind: AclRecordKind;
+  preview: AclPreview;
+}) {
   const omitted = Groups.reduce((rest, { TokenCount }) => rest - TokenCount, Users - Unchanged);
   const noun = NOUNS[kind];
   return (

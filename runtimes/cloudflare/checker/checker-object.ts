@@ -5,7 +5,7 @@ import { QueuedProbes } from "../../../src/agent/local/queued-probes.ts";
 import { UnfinishedRuns } from "../../../src/agent/local/unfinished-runs.ts";
 import type { CheckerAnswer, CheckerTask } from "../../../src/check/checker-orders.ts";
 import {
-  type KeptResult,
+  type CheckerMemory,
   CheckRounds,
   type RoundsEffect,
   type RoundsInput,
@@ -139,7 +139,7 @@ class Work {
         continue;
       }
       const task = { id, revision, spec: JSON.parse(spec as string) as unknown } as CheckerTask;
-      const result = kept === null ? null : (JSON.parse(kept as string) as KeptResult);
+      const result = kept === null ? null : (JSON.parse(kept as string) as CheckerMemory);
       work.#host.dispatch({ type: "set", task, kept: result, isDue: late.has(id) });
     }
     return work;
@@ -255,7 +255,7 @@ class Work {
       const rows = [...this.#sql.exec("SELECT id, revision, kept FROM task WHERE told = 0").raw()];
       if (rows.length === 0) return true;
       const reports = rows.map(([id, revision, kept]) => {
-        const { status, output } = JSON.parse(kept as string) as KeptResult;
+        const { status, output } = JSON.parse(kept as string) as CheckerMemory;
         return { id: id as string, revision: revision as number, status, output };
       });
       try {

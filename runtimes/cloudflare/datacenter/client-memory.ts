@@ -23,7 +23,7 @@ const UNAUTHORIZED_BYTES = 512 * KIB;
 export type CallerClass = "trusted" | "public" | "denied" | "unknown";
 
 /** What one client takes. */
-export interface Share {
+export interface MemoryShare {
   readonly standing: CallerClass;
   readonly bytes: number;
 }
@@ -44,11 +44,11 @@ export async function callerClassOf(agent: Agent, token: string): Promise<Caller
 /** The account of one instance of an object. */
 export class ClientMemory {
   readonly lists: WaitingLists = new WaitingLists();
-  readonly #shares = new Map<object, Share>();
+  readonly #shares = new Map<object, MemoryShare>();
   readonly #used: Record<CallerClass, number> = { trusted: 0, public: 0, denied: 0, unknown: 0 };
 
   /** Sets what a socket or a request takes. Null ends that. */
-  set(holder: object, share: Share | null): void {
+  set(holder: object, share: MemoryShare | null): void {
     const before = this.#shares.get(holder);
     if (before !== undefined) this.#used[before.standing] -= before.bytes;
     if (share === null) return void this.#shares.delete(holder);
@@ -57,7 +57,7 @@ export class ClientMemory {
   }
 
   /** Whether there is room for this much more. */
-  fits({ server: { memory, state } }: Agent, { standing, bytes }: Share): boolean {
+  fits({ server: { memory, state } }: Agent, { standing, bytes }: MemoryShare): boolean {
     const { trusted, public: anonymous, denied, unknown } = this.#used;
     if (standing === "unknown" || standing === "denied") return denied + unknown + bytes <= UNAUTHORIZED_BYTES;
     const { limitBytes } = memory!;
@@ -66,7 +66,7 @@ export class ClientMemory {
   }
 
   /** The reply for a new client that does not fit, or null. */
-  refusal(agent: Agent, share: Share): Response | null {
+  refusal(agent: Agent, share: MemoryShare): Response | null {
     if (this.fits(agent, share)) return null;
     if (share.standing === "denied")
       return new Response("Permission denied: send a token with rights\n", {

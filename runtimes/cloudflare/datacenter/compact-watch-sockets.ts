@@ -11,7 +11,7 @@ import { socketData, wantsFrames } from "./framed-streams.ts";
 import { packedCharsMax, packMarks, unpackMarks } from "./packed-marks.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import {
-  type Admission,
+  type SocketAdmission,
   attach,
   attachmentOf,
   fitsAttachment,
@@ -43,7 +43,7 @@ interface KeptStream extends SocketClient {
 
 /** Aborting it ends a socket's stream, even one that is still being opened. */
 const endings = new WeakMap<ObjectSocket, AbortController>();
-const streams = new WeakMap<ObjectSocket | Admission, CompactStream>();
+const streams = new WeakMap<ObjectSocket | SocketAdmission, CompactStream>();
 
 /** Handles the sockets of compact streams. */
 export const compactWatchSockets: SocketPurpose = {

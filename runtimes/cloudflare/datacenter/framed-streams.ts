@@ -1,6 +1,6 @@
 // `?gzip` on a watch. The object compresses, because the Worker in front may have only 10 ms of CPU for a whole stream.
 import { acceptsGzip, GZIP_BYTES_MIN } from "../../../src/http/gzip.ts";
-import { asFrames, type Encode, frameOf } from "../../../src/http/watch/packed.ts";
+import { asFrames, type StreamEncoder, frameOf } from "../../../src/http/watch/packed.ts";
 import { EVENT_STREAM, eventOf } from "../../../src/http/watch/sse.ts";
 import { PACKED_HEADER, SETTLED } from "../object-protocol.ts";
 
@@ -9,7 +9,7 @@ export const wantsFrames = ({ headers }: Request): boolean =>
   headers.has(PACKED_HEADER) && acceptsGzip({ header: (name) => headers.get(name) });
 
 /** The readers of one change share its compression, but objects must not share promises. */
-const encoders = new WeakMap<object, Encode>();
+const encoders = new WeakMap<object, StreamEncoder>();
 
 /** What to send over a watch's socket for these messages, which may end with `SETTLED`. */
 export async function socketData(

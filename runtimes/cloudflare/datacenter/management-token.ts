@@ -9,7 +9,7 @@ import type { StoredTable } from "../../../src/platform.ts";
 import type { Server } from "../../../src/server/server.ts";
 import type { AclChanges } from "../../../src/state/acl/ranges.ts";
 import type { Command } from "../../../src/state/command.ts";
-import type { AclToken } from "../../../src/types/acl.ts";
+import type { StoredToken } from "../../../src/types/acl.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { Unindexed } from "../../../src/types/records.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
@@ -135,7 +135,7 @@ export class ManagementToken {
     await Promise.all(writes);
   }
 
-  async #replaceLocal(management: Unindexed<AclToken> | null): Promise<void> {
+  async #replaceLocal(management: Unindexed<StoredToken> | null): Promise<void> {
     const server = this.#server;
     const { state, federation } = server;
     const copy = (changes: AclChanges): Command => ({

@@ -2,14 +2,14 @@
 // messages. A socket's tag selects its handler, and its attachment holds its state.
 // https://developers.cloudflare.com/durable-objects/best-practices/websockets/
 import { clusterIdOf } from "../../../src/http/cluster-pin.ts";
-import { Room } from "../../../src/http/watch/room.ts";
+import { CapacityGate } from "../../../src/http/watch/room.ts";
 import type { RunningAgent } from "../../../src/index.ts";
 import { CLUSTER_HEADER, CLUSTER_PARAM } from "../../../src/types/cluster-pin.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { givenToken } from "../acl-mismatch.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { AutoResponse, ObjectSocket, ObjectState } from "../object-state.ts";
-import { ClientMemory, type Share, callerClassOf } from "./client-memory.ts";
+import { ClientMemory, type MemoryShare, callerClassOf } from "./client-memory.ts";
 
 // These globals are declared here alone, so that the package's types do not clash with Cloudflare's own.
 declare const WebSocketRequestResponsePair: new (request: string, response: string) => AutoResponse;
@@ -18,7 +18,7 @@ declare const WebSocketPair: new () => { 0: ObjectSocket; 1: ObjectSocket };
 
 /** Cloudflare limits attachments to 16 KiB. This leaves room for serialization overhead. */
 const ATTACHMENT_CHARS_MAX = 15_100;
-/** The part of that for the `Share`. */
+/** The part of that for the `MemoryShare`. */
 const SHARE_CHARS = 100;
 const OPENING_MAX = 8;
 /** One that takes longer waits for something else, such as another datacenter, and must not hold up the rest. */
@@ -34,7 +34,7 @@ export interface SocketContext {
 }
 
 /** The decision to accept a socket. */
-export interface Admission {
+export interface SocketAdmission {
   /** Small, plain data that survives the object's sleep. Read it with `attachmentOf`. */
   readonly attachment: unknown;
   /** Extra tags for lookups with `of`: at most nine, of up to 256 characters each. */
@@ -53,9 +53,9 @@ export interface SocketPurpose {
   /** Whether it handles upgrade requests for this path. */
   serves(path: string, request: Request): boolean;
   /** Accepts an upgrade request, or returns the response that refuses it. */
-  admit(request: Request, context: SocketContext): Admission | Response | Promise<Admission | Response>;
+  admit(request: Request, context: SocketContext): SocketAdmission | Response | Promise<SocketAdmission | Response>;
   /** Called after accepting, with the result of `admit`. Messages sent here arrive first. */
-  opened?(socket: ObjectSocket, context: SocketContext, admission: Admission): void | Promise<void>;
+  opened?(socket: ObjectSocket, context: SocketContext, admission: SocketAdmission): void | Promise<void>;
   /** Called when a new instance of the object starts, with the sockets it inherited. */
   woken?(sockets: readonly ObjectSocket[], context: SocketContext): void | Promise<void>;
   message(socket: ObjectSocket, data: string | ArrayBuffer, context: SocketContext): void | Promise<void>;
@@ -67,7 +67,7 @@ export interface SocketPurpose {
 export class ObjectSockets {
   readonly memory: ClientMemory = new ClientMemory();
   /** A watch reads its first message before its size is known, so only a few open at once. */
-  readonly #opening = new Room(OPENING_MAX);
+  readonly #opening = new CapacityGate(OPENING_MAX);
   readonly #state: ObjectState;
   readonly #purposes: ReadonlyMap<string, SocketPurpose>;
 
@@ -105,13 +105,13 @@ export class ObjectSockets {
 
   /** Counts the size of the answer that a socket's client holds or awaits. */
   resize(socket: ObjectSocket, answerBytes: number): void {
-    const { share } = attachmentOf<{ share: Share }>(socket);
+    const { share } = attachmentOf<{ share: MemoryShare }>(socket);
     if (socket.readyState === OPEN) this.memory.set(socket, { ...share, bytes: share.bytes + answerBytes });
   }
 
   /** Like `resize`, unless there is no room for that answer. */
   reserve(socket: ObjectSocket, answerBytes: number, { agent }: RunningAgent): boolean {
-    const { share } = attachmentOf<{ share: Share }>(socket);
+    const { share } = attachmentOf<{ share: MemoryShare }>(socket);
     this.resize(socket, 0);
     const fits = answerBytes <= SMALL_ANSWER_BYTES || this.memory.fits(agent, { ...share, bytes: answerBytes });
     if (fits) this.resize(socket, answerBytes);
@@ -122,7 +122,7 @@ export class ObjectSockets {
     request: Request,
     purpose: SocketPurpose,
     running: RunningAgent,
-    share: Share | null,
+    share: MemoryShare | null,
   ): Promise<Response> {
     const context = { running, sockets: this };
     const admission = await purpose.admit(request, context);

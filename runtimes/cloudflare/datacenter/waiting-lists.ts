@@ -2,7 +2,7 @@
 import type { Agent } from "../../../src/agent/agent.ts";
 import { turnsOf } from "../../../src/host/long-work-turns.ts";
 import type { Reply } from "../../../src/http/reply.ts";
-import { Room } from "../../../src/http/watch/room.ts";
+import { CapacityGate } from "../../../src/http/watch/room.ts";
 
 const WAITING_MAX = 256;
 /** Clients give up after 20 s of silence. */
@@ -11,7 +11,7 @@ const LOOK_MS = 50;
 
 /** The reads that wait at one object. */
 export class WaitingLists {
-  readonly #turn = new Room(1);
+  readonly #turn = new CapacityGate(1);
   #count = 0;
 
   /** Returns the refusal if too many wait, or for too long. @param read must not block */

@@ -1,7 +1,7 @@
 // Watches over WebSockets (docs/watching.md). Each frame carries one /v1/watch message and is sent only after the
 // client's `next`, so nothing piles up for a slow client. A watch's position is stored with its socket. The object
 // sleeps while nothing changes, and watches resume when a write or an alarm wakes it.
-import type { Feed } from "../../../src/http/watch/feed.ts";
+import type { WatchFeed } from "../../../src/http/watch/feed.ts";
 import { feedOf } from "../../../src/http/watch/sse.ts";
 import { toResponse } from "../../../src/http/reply.ts";
 import type { RunningAgent } from "../../../src/http/running-agent.ts";
@@ -10,7 +10,14 @@ import type { ObjectSocket } from "../object-state.ts";
 import { STATE_COPIES, streamBytes } from "./client-memory.ts";
 import { socketData, wantsFrames } from "./framed-streams.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
-import { type Admission, attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
+import {
+  type SocketAdmission,
+  attach,
+  attachmentOf,
+  hangUp,
+  type SocketContext,
+  type SocketPurpose,
+} from "./sockets.ts";
 
 /** The target must fit in the socket's attachment, along with the other fields. */
 const TARGET_CHARS_MAX = 8_000;
@@ -33,14 +40,14 @@ interface KeptWatch extends SocketClient {
 
 /** A watch in this instance of the object. */
 interface Session {
-  readonly feed: Feed;
+  readonly feed: WatchFeed;
   readonly over: AbortController;
   isInState?: boolean;
 }
 
 /** The watches running in this isolate. */
 const sessions = new WeakMap<ObjectSocket, Session>();
-const admitted = new WeakMap<Admission, Session>();
+const admitted = new WeakMap<SocketAdmission, Session>();
 
 /** Handles the sockets of watches. */
 export const watchSockets: SocketPurpose = {

@@ -7,7 +7,7 @@
 import { isOverQuota, type OperationalError } from "../../../src/types/error.ts";
 import type { Used } from "../../../src/types/usage.ts";
 import { backoffMs } from "../../../src/util/backoff.ts";
-import type { ObjectNamespace, ObjectState, ObjectStorage, SqlCursor, SqlStorage, SqlValue } from "../object-state.ts";
+import type { ObjectNamespace, ObjectState, DurableStorage, SqlCursor, SqlStorage, SqlValue } from "../object-state.ts";
 import { quotaErrorOf, unlessOverQuota } from "./quota-error.ts";
 
 const STAY_AWAKE_URL = "https://object.internal/object/stay-awake";
@@ -26,11 +26,11 @@ export interface StorageListener {
 }
 
 /** The storage of one instance of an object. */
-export class GuardedStorage implements ObjectStorage {
+export class GuardedStorage implements DurableStorage {
   readonly sql: SqlStorage;
   /** Set if the last write was refused. */
   refusal: OperationalError | null = null;
-  readonly #storage: ObjectStorage;
+  readonly #storage: DurableStorage;
   readonly #self: () => Promise<Response> | undefined;
   readonly #listener: StorageListener;
   /** The writes that wait, by name, oldest first. */

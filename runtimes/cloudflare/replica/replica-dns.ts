@@ -9,7 +9,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { Random, seedOf } from "../../../src/util/random.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
-import type { Kept } from "./replica.ts";
+import type { CachedRegionAnswer } from "./replica.ts";
 
 /** A replica has such a cache for each token, in an isolate of 128 MB. */
 const CACHE_BYTES = 512 * 1024;
@@ -22,9 +22,9 @@ export interface ReplicaDnsOptions {
   readonly config: AgentConfig;
   readonly datacenter: string;
   /** Makes a stale read of a path and query string. Returns null if only the datacenter can answer. */
-  read(path: string, maxStaleMs: number): Promise<Kept | null>;
+  read(path: string, maxStaleMs: number): Promise<CachedRegionAnswer | null>;
   /** Whether this is still the cached answer. */
-  has(kept: Kept): boolean;
+  has(kept: CachedRegionAnswer): boolean;
   /** Forwards a message to the datacenter object. Returns its response if it refuses. */
   sendOn(packet: Uint8Array<ArrayBuffer>): Promise<Uint8Array | Response>;
 }

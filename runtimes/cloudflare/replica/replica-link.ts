@@ -16,7 +16,7 @@ export interface LinkListener {
 }
 
 /** One connection. */
-export interface Link {
+export interface ReplicaConnection {
   /** Everything the object sent before this time has arrived (epoch ms). */
   readonly heardAtMs: number;
   ask(asks: readonly ReplicaAsk[]): void;
@@ -30,7 +30,7 @@ export async function openLink(
   object: ObjectStub,
   datacenter: Record<string, string>,
   listener: LinkListener,
-): Promise<Link> {
+): Promise<ReplicaConnection> {
   const headers = { ...datacenter, Upgrade: "websocket" };
   const sentAtMs = Date.now();
   const response = await object.fetch(new Request(`https://replica.internal${REPLICA_PATH}`, { headers }));
@@ -39,7 +39,7 @@ export async function openLink(
   return new SocketLink(webSocket, sentAtMs, listener);
 }
 
-class SocketLink implements Link {
+class SocketLink implements ReplicaConnection {
   readonly #socket: WorkerSocket;
   readonly #listener: LinkListener;
   /** The message whose body frames are still arriving. */

@@ -4,7 +4,7 @@
 import type { Timers } from "../../../src/host/timers.ts";
 import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { backoffMs } from "../../../src/util/backoff.ts";
-import type { Link, LinkListener } from "./replica-link.ts";
+import type { ReplicaConnection, LinkListener } from "./replica-link.ts";
 import { SILENT_MS } from "./replica-link.ts";
 import {
   ALL,
@@ -35,13 +35,13 @@ const OPENING_MS = 15_000;
 const JITTER_DIVISOR = 16;
 
 /** A cached answer, as received. */
-export interface Kept extends DatacenterToReplica {
+export interface CachedRegionAnswer extends DatacenterToReplica {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
 /** A cached answer with its current freshness. */
 export interface StaleAnswer {
-  readonly kept: Kept;
+  readonly kept: CachedRegionAnswer;
   /** Time since the answer was last known to be current. */
   readonly ageMs: number;
   /** Whether the datacenter is reachable. */
@@ -49,14 +49,14 @@ export interface StaleAnswer {
 }
 
 /** Options for `RegionReplica`. */
-export interface ReplicaOptions {
+export interface RegionReplicaOptions {
   readonly timers: Timers;
   /** Epoch milliseconds. */
   now(): number;
   /** With ACLs on, the age at which an answer is no longer served, because its token may have been revoked. */
   readonly ageMaxMs?: number;
   /** Connects to the datacenter's object. */
-  open(listener: LinkListener): Promise<Link>;
+  open(listener: LinkListener): Promise<ReplicaConnection>;
 }
 
 const keyOf = (target: string, token: ReplicaToken): string =>
@@ -70,7 +70,7 @@ class Followed {
   /** When the answer's lease ends. */
   leaseEndMs = Infinity;
   /** Null until the first answer arrives, or if only the datacenter can answer. */
-  kept: Kept | null = null;
+  kept: CachedRegionAnswer | null = null;
   isDirect = false;
   /** The object has confirmed the answer and will report the next change. */
   isHeld = false;
@@ -94,13 +94,13 @@ class Followed {
 
 /** The answers of one datacenter in one region. */
 export class RegionReplica {
-  readonly #options: ReplicaOptions;
+  readonly #options: RegionReplicaOptions;
   /** Keyed by target and token, least recently used first. */
   readonly #followed = new Map<string, Followed>();
   readonly #byId = new Map<number, Followed>();
   #lastId = ALL;
   readonly #bodies = new SharedBodies();
-  #link: Link | null = null;
+  #link: ReplicaConnection | null = null;
   /** Cancellations. They are sent with the next queries, to avoid waking the object just for them. */
   #takenBack: ReplicaAsk[] = [];
   /** When the current connection attempt started; null if there is none. */
@@ -109,7 +109,7 @@ export class RegionReplica {
   #failures = 0;
   #isBeating = false;
 
-  constructor(options: ReplicaOptions) {
+  constructor(options: RegionReplicaOptions) {
     this.#options = options;
   }
 
@@ -119,7 +119,7 @@ export class RegionReplica {
   }
 
   /** Whether this is still the cached answer, and may still be served. */
-  has(kept: Kept): boolean {
+  has(kept: CachedRegionAnswer): boolean {
     const followed = this.#byId.get(kept.ID);
     return followed?.kept === kept && this.#mayServe(followed);
   }
@@ -145,7 +145,7 @@ export class RegionReplica {
       const untilMs = now() + waitMs * (1 + Math.random() / JITTER_DIVISOR);
       if (untilMs >= followed.leaseEndMs) return null;
       // After reconnecting, the replica may first receive the answer that the client already has.
-      const isSeen = (one: Kept | null): boolean =>
+      const isSeen = (one: CachedRegionAnswer | null): boolean =>
         one === kept || (one?.Index === index && one.Rights === kept.Rights);
       while (isSeen(followed.kept) && now() < untilMs) await this.#news(followed, untilMs - now());
       followed.askedAtMs = now();
@@ -309,7 +309,7 @@ export class RegionReplica {
     this.#openingAtMs = startedMs;
     // Avoid a tight reconnect loop if the connection drops immediately.
     this.#retryAtMs = startedMs + RETRY_MIN_MS;
-    let link: Link | null = null;
+    let link: ReplicaConnection | null = null;
     const isIt = (): boolean => link !== null && link === this.#link;
     const listener: LinkListener = {
       told: (told, body) => void (isIt() && this.#told(told, body)),

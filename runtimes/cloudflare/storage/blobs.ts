@@ -3,11 +3,11 @@ import { assertBlobName } from "../../../src/host/memory-store.ts";
 import type { Blobs, BlobWriter } from "../../../src/platform.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { concat } from "../../../src/util/bytes.ts";
-import type { ObjectStorage, SqlStorage } from "../object-state.ts";
+import type { DurableStorage, SqlStorage } from "../object-state.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";
 import { bytesOf, first, PART_BYTES } from "./schema.ts";
 
-type Storage = Pick<ObjectStorage, "sql" | "transactionSync">;
+type Storage = Pick<DurableStorage, "sql" | "transactionSync">;
 
 /** The chunk size for streaming reads. */
 const PIECE_BYTES = 64 * 1024;

@@ -5,7 +5,7 @@ import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import type { Entry, EntryKind, HardState } from "../../../src/raft/types.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { concat } from "../../../src/util/bytes.ts";
-import type { ObjectStorage, SqlStorage } from "../object-state.ts";
+import type { DurableStorage, SqlStorage } from "../object-state.ts";
 import { bytesOf, PART_BYTES, readMeta, writeMeta } from "./schema.ts";
 
 const HARD_STATE = "hard-state";
@@ -13,12 +13,12 @@ const BASE = "log-base";
 
 /** The log of the object's server. */
 export class SqlLogStore implements LogStore {
-  readonly #storage: Pick<ObjectStorage, "sql" | "transactionSync">;
+  readonly #storage: Pick<DurableStorage, "sql" | "transactionSync">;
   readonly #sql: SqlStorage;
   #last = 0;
   #base = { index: 0, term: 0 };
 
-  constructor(storage: Pick<ObjectStorage, "sql" | "transactionSync">) {
+  constructor(storage: Pick<DurableStorage, "sql" | "transactionSync">) {
     this.#storage = storage;
     this.#sql = storage.sql;
   }

@@ -1,7 +1,7 @@
 // The schema of an object's SQLite, and small query helpers. A row holds at most 2 MB in production (4 MB locally), so
 // values that can be larger are split into parts of PART_BYTES.
 import { OperationalError } from "../../../src/types/error.ts";
-import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
+import type { DurableStorage, SqlStorage, SqlValue } from "../object-state.ts";
 
 /** The largest value stored in one row. */
 export const PART_BYTES: number = 1024 * 1024;
@@ -92,7 +92,7 @@ export function createCheckerTables(sql: SqlStorage): void {
 }
 
 /** Empties the tables created by `createTables`. */
-export function forgetAll(storage: Pick<ObjectStorage, "sql" | "transactionSync">): void {
+export function forgetAll(storage: Pick<DurableStorage, "sql" | "transactionSync">): void {
   storage.transactionSync(() => {
     for (const table of ["meta", "raft_log", LIVE.rows, LIVE.large, "blob", "blob_part"])
       storage.sql.exec(`DELETE FROM ${table}`);

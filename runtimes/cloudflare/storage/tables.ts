@@ -3,14 +3,14 @@
 // may accept such values, and a log entry that cannot be applied would make every start fail.
 import type { StagedTables, StoredTable, TableStorage } from "../../../src/state/storage/stored-tables.ts";
 import { concat, text, utf8 } from "../../../src/util/bytes.ts";
-import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
+import type { DurableStorage, SqlStorage, SqlValue } from "../object-state.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";
 import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf, writeMeta } from "./schema.ts";
 import { type Later, WriteBehindTable } from "./write-behind-table.ts";
 import { beginStaging, commitStaged, discardStaged, STAGED } from "./restore-staging.ts";
 
 /** With `later`, writes outside a transaction wait while a quota is used up (write-behind-table.ts). */
-type Storage = Pick<ObjectStorage, "sql" | "transactionSync"> & { later?: Later };
+type Storage = Pick<DurableStorage, "sql" | "transactionSync"> & { later?: Later };
 
 /** Selects a key as text if it is ASCII without NUL, which is far cheaper to receive than a buffer. */
 const KEY = "CASE length(CAST(k AS TEXT)) WHEN length(k) THEN CAST(k AS TEXT) ELSE k END";

@@ -2,7 +2,7 @@
 import { link, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
-import { StorageLink, type Transfer } from "../../storage/storage-link.ts";
+import { StorageLink, type StorageTransfer } from "../../storage/storage-link.ts";
 import { onArchiveDisk } from "../host/thread-pool.ts";
 import { unneededSignal } from "./unneeded-signal.ts";
 
@@ -50,7 +50,9 @@ export function fileObjects(
  * Runs one request at a time. A network mount that hangs would otherwise take all the threads that the Raft log needs.
  * A request that has stalled cannot be cancelled, so all others fail until it has ended.
  */
-function turns(link: StorageLink): <T>(act: (transfer: Transfer) => Promise<T>, writtenBytes?: number) => Promise<T> {
+function turns(
+  link: StorageLink,
+): <T>(act: (transfer: StorageTransfer) => Promise<T>, writtenBytes?: number) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();
   let stall: Error | null = null;
   const waiting = new Set<(error: Error) => void>();
@@ -76,7 +78,7 @@ function turns(link: StorageLink): <T>(act: (transfer: Transfer) => Promise<T>, 
 }
 
 /** Reads in steps, so that a slow network mount shows its progress. */
-async function read(path: string, transfer: Transfer, signal?: AbortSignal): Promise<Uint8Array> {
+async function read(path: string, transfer: StorageTransfer, signal?: AbortSignal): Promise<Uint8Array> {
   signal?.throwIfAborted();
   const file = await open(path, "r");
   try {

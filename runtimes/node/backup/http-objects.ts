@@ -4,13 +4,13 @@ import { equal } from "../../../src/util/bytes.ts";
 import { escapePath } from "../../cloud/signature-v4.ts";
 import { elementsAt, parseXml, textAt } from "../../cloud/xml.ts";
 import type { Bucket } from "../../storage/bucket.ts";
-import { send, type Sender, type StoreReply, type StoreRequest } from "../../storage/request-retries.ts";
+import { send, type StorageSender, type StoreReply, type StoreRequest } from "../../storage/request-retries.ts";
 import { loginHeaders } from "../../storage/web-store.ts";
 import { DownloadWindow } from "./download-window.ts";
 import { unneededSignal } from "./unneeded-signal.ts";
 
 /** The objects under a URL. Its user and password become basic authentication, and its query goes with each request. */
-export function webObjects(url: URL, sender: Sender): ObjectStorage {
+export function webObjects(url: URL, sender: StorageSender): ObjectStorage {
   const { origin, pathname, search } = url;
   const login = loginHeaders(url);
   const headers = async (): Promise<Record<string, string>> => login;

@@ -8,7 +8,7 @@ import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
 import { unescaped } from "../../../src/util/url-escapes.ts";
-import { NoReply, StorageLink, type Transfer } from "../../storage/storage-link.ts";
+import { NoReply, StorageLink, type StorageTransfer } from "../../storage/storage-link.ts";
 import { connectTrusted, inTime } from "../tls/outside-connections.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
@@ -25,7 +25,7 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-type Watch = (fail: (error: Error) => void, sentBytes: number) => Transfer;
+type Watch = (fail: (error: Error) => void, sentBytes: number) => StorageTransfer;
 
 /** A connection that is silent for this long is closed, unless a large value may still be on its way to the server. */
 const SILENCE_MS = 25_000;
@@ -119,7 +119,7 @@ class RedisConnection {
   readonly #watch: Watch;
   readonly #waiting: Waiting[] = [];
   /** That of the first waiting command. The others are behind it on the connection. */
-  #transfer: Transfer | null = null;
+  #transfer: StorageTransfer | null = null;
   /** The lists that are being received, the innermost last. */
   readonly #lists: { items: Reply[]; length: number }[] = [];
   #received: Buffer[] = [];

@@ -6,9 +6,9 @@ import { awsCredentials, configuredRegion } from "../../cloud/aws-credentials.ts
 import { readRequired } from "../../cloud/cloud-host.ts";
 import { processHost } from "../../cloud/process-host.ts";
 import { type Bucket, openBucket } from "../../storage/bucket.ts";
-import type { Sender } from "../../storage/request-retries.ts";
+import type { StorageSender } from "../../storage/request-retries.ts";
 import type { StorageLink } from "../../storage/storage-link.ts";
-import type { Environment } from "../checks/proxy-environment.ts";
+import type { EnvironmentVariables } from "../checks/proxy-environment.ts";
 import { httpsFetch, needsOwnFetch, needsRuntimeProxy, withRedirects } from "../tls/outside-fetch.ts";
 import { machineRoots } from "../tls/machine-authorities.ts";
 import { FETCH_USER_AGENT } from "../workarounds.ts";
@@ -41,7 +41,7 @@ async function streamed(reply: IncomingMessage): Promise<Uint8Array | ReadableSt
 }
 
 /** @param authority certificates to trust besides the usual ones. */
-export function processSender(env: Environment, link: StorageLink, authority?: string): Sender {
+export function processSender(env: EnvironmentVariables, link: StorageLink, authority?: string): StorageSender {
   let ownFetch: ReturnType<typeof httpsFetch> | undefined;
   const once = async (url: URL, init: RequestInit): Promise<Response> => {
     const request = new Request(url, init);
@@ -66,7 +66,7 @@ export function processSender(env: Environment, link: StorageLink, authority?: s
 }
 
 /** Opens the bucket of an `s3:` or `r2:` URL. @throws Error that says what to set. */
-export async function processBucket(url: URL, env: Environment, link: StorageLink): Promise<Bucket> {
+export async function processBucket(url: URL, env: EnvironmentVariables, link: StorageLink): Promise<Bucket> {
   const host = processHost(env);
   const bundle = url.protocol === "s3:" ? env["AWS_CA_BUNDLE"] : "";
   return await openBucket(url, env, processSender(env, link, bundle ? await readRequired(host, bundle) : undefined), {

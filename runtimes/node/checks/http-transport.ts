@@ -4,11 +4,11 @@ import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeAnswer, HttpProbeRequest } from "../../../src/platform.ts";
 import { type CheckTlsOptions, checkTlsOptions, withGoCompatibility } from "./check-tls.ts";
-import { connectFor, type Incoming, type Outgoing, outgoing, sendHttp1 } from "./http1-request.ts";
+import { connectFor, type Incoming, type OutgoingRequest, outgoing, sendHttp1 } from "./http1-request.ts";
 import { sendHttp2 } from "./http2-request.ts";
 import { sendOnOldBun } from "./old-bun-requests.ts";
 import { ProbeReply } from "./probe-reply.ts";
-import { type Environment, proxyFor } from "./proxy-environment.ts";
+import { type EnvironmentVariables, proxyFor } from "./proxy-environment.ts";
 import { originOf, type RequestTarget, spellingsOf, tidiedTarget, writtenTarget } from "./request-target.ts";
 import { RAW_TLS_SOCKETS_STALL } from "../workarounds.ts";
 
@@ -18,7 +18,10 @@ const WRONG_PROTOCOL = new Set([400, 403, 421, 426, 505]);
 type Send = (asked: HttpProbeRequest, target: RequestTarget | null) => Promise<Redirectable>;
 
 /** Creates an HTTP probe that uses the proxies named in `environment`. */
-export function httpProbeBy(environment: Environment, tlsOptions: CheckTlsOptions = checkTlsOptions): HttpProbe {
+export function httpProbeBy(
+  environment: EnvironmentVariables,
+  tlsOptions: CheckTlsOptions = checkTlsOptions,
+): HttpProbe {
   const send: Send = async (asked, target) => {
     if (target === null) throw new Error("Invalid URL: write it like http://localhost:8080/health");
     const request = outgoing(asked, target, proxyFor(originOf(target), environment));
@@ -62,7 +65,7 @@ function inEitherSpelling(asked: HttpProbeRequest, send: Send): Promise<HttpProb
  * Go prefers HTTP/2 over TLS. Here it is the second choice, because the runtimes' HTTP/2 has lower limits, and costs
  * more for one request.
  */
-function inEitherProtocol(request: Outgoing, tls: ConnectionOptions): Promise<Incoming> {
+function inEitherProtocol(request: OutgoingRequest, tls: ConnectionOptions): Promise<Incoming> {
   let isConnected = false;
   const first = connectFor(request, tls).then((socket) => {
     isConnected = true;

@@ -18,7 +18,7 @@ const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 const FRAMING = /^(?:content-length|transfer-encoding)$/i;
 
 /** A request that is ready to be sent. */
-export interface Outgoing {
+export interface OutgoingRequest {
   target: RequestTarget;
   method: string;
   /** Host comes first. */
@@ -35,7 +35,7 @@ export interface Incoming extends Omit<ReplyHead, "version"> {
 }
 
 /** Completes a request's headers. @throws Error if the method or a header cannot be sent. */
-export function outgoing(asked: HttpProbeRequest, target: RequestTarget, proxy: URL | null): Outgoing {
+export function outgoing(asked: HttpProbeRequest, target: RequestTarget, proxy: URL | null): OutgoingRequest {
   if (!TOKEN.test(asked.method)) throw new Error(`invalid method ${quote(asked.method)}`);
   const method = asked.method.toUpperCase();
   const body = Buffer.from(asked.body);
@@ -58,7 +58,7 @@ export function outgoing(asked: HttpProbeRequest, target: RequestTarget, proxy: 
 }
 
 /** Opens the connection for a request. `tls` is used if its URL asks for it. */
-export async function connectFor({ target, proxy, signal }: Outgoing, tls: ConnectionOptions): Promise<Socket> {
+export async function connectFor({ target, proxy, signal }: OutgoingRequest, tls: ConnectionOptions): Promise<Socket> {
   signal.throwIfAborted();
   if (proxy === null) return dialCheck(target, target.isSecure ? tls : undefined, signal);
   if (target.isSecure) return tunnel(proxy, originOf(target), tls, { signal, lookup: checkLookup, agent: false });
@@ -71,7 +71,7 @@ export async function connectFor({ target, proxy, signal }: Outgoing, tls: Conne
 }
 
 /** Sends the request, and resolves when the reply's head has arrived. An error or an abort closes the connection. */
-export async function sendHttp1(socket: Socket, request: Outgoing): Promise<Incoming> {
+export async function sendHttp1(socket: Socket, request: OutgoingRequest): Promise<Incoming> {
   const { signal } = request;
   const close = (): void => {
     signal.removeEventListener("abort", close);
@@ -90,7 +90,7 @@ export async function sendHttp1(socket: Socket, request: Outgoing): Promise<Inco
   }
 }
 
-function headOf({ target, method, headers, proxy }: Outgoing): string {
+function headOf({ target, method, headers, proxy }: OutgoingRequest): string {
   const isForwarded = proxy !== null && !target.isSecure;
   const lines = [`${method} ${isForwarded ? `http://${target.authority}` : ""}${target.path} HTTP/1.1`];
   for (const [name, value] of headers) lines.push(`${name}: ${value}`);

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
 import { builtin } from "../builtin.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
-import type { Incoming, Outgoing } from "./http1-request.ts";
+import type { Incoming, OutgoingRequest } from "./http1-request.ts";
 import { HTTP2_LIMITS } from "./http2-transport.ts";
 import { originOf } from "./request-target.ts";
 
@@ -12,7 +12,7 @@ import { originOf } from "./request-target.ts";
 const HOP = /^(?:host|connection|keep-alive|proxy-connection|upgrade|http2-settings|te)$/;
 
 /** Like `sendHttp1`, on a connection that has agreed on `h2`. */
-export async function sendHttp2(socket: Socket, request: Outgoing): Promise<Incoming> {
+export async function sendHttp2(socket: Socket, request: OutgoingRequest): Promise<Incoming> {
   const { target, method, body, signal } = request;
   const { connect } = await builtin("http2");
   const session = connect(originOf(target), { ...HTTP2_LIMITS, createConnection: () => socket });
@@ -42,7 +42,7 @@ export async function sendHttp2(socket: Socket, request: Outgoing): Promise<Inco
   }
 }
 
-function headersOf({ headers }: Outgoing): Record<string, string> {
+function headersOf({ headers }: OutgoingRequest): Record<string, string> {
   const joined = new Map<string, string>();
   for (const [written, value] of headers) {
     const name = written.toLowerCase();

@@ -5,14 +5,14 @@ import { unlessAborted } from "../../../src/host/unless-aborted.ts";
 import { builtin } from "../builtin.ts";
 import { httpCall } from "../http/client.ts";
 import { openTrusted } from "../tls/trust.ts";
-import type { Incoming, Outgoing } from "./http1-request.ts";
+import type { Incoming, OutgoingRequest } from "./http1-request.ts";
 import { originOf } from "./request-target.ts";
 
 /** The runtime sets these, and unpacks the body. */
 const AUTOMATIC = /^(?:content-length|accept-encoding)$/i;
 
 /** Like `sendHttp1`, on a connection that the runtime opens. */
-export async function sendOnOldBun(request: Outgoing, tls: ConnectionOptions): Promise<Incoming> {
+export async function sendOnOldBun(request: OutgoingRequest, tls: ConnectionOptions): Promise<Incoming> {
   const { target, method, body, proxy, signal } = request;
   const byName = new Map<string, string>();
   for (const [name, value] of request.headers)

@@ -2,7 +2,7 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import type { Redirectable } from "../../../src/agent/local/probe-redirects.ts";
-import type { Incoming, Outgoing } from "./http1-request.ts";
+import type { Incoming, OutgoingRequest } from "./http1-request.ts";
 import { escaped } from "./request-target.ts";
 
 type Reader = NonNullable<Redirectable["reader"]>;
@@ -19,7 +19,7 @@ export class ProbeReply implements Redirectable {
   readonly reader: Reader;
   #body: ReadableStream<Uint8Array> | undefined;
 
-  constructor(reply: Incoming, { method, signal }: Outgoing) {
+  constructor(reply: Incoming, { method, signal }: OutgoingRequest) {
     const { status, headers } = reply;
     const location = headers.get("location")?.[0];
     const isEmpty = method === "HEAD" || status < 200 || status === 204 || status === 304;

@@ -3,18 +3,18 @@
 import { networkContains, parseCidr, parseIp } from "../../../src/util/ip-address.ts";
 
 /** Variables by name, such as `process.env`. */
-export type Environment = Readonly<Record<string, string | undefined>>;
+export type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
 /** Options for every pool of `node:http`. With NODE_USE_ENV_PROXY, Deno would otherwise apply the proxy to it. */
 export const NO_RUNTIME_PROXY: object = { proxyEnv: {} };
 
 const LOOPBACK = ["127.0.0.0/8", "::1/128"].map((text) => parseCidr(text)!);
 
-const variable = (environment: Environment, name: string): string =>
+const variable = (environment: EnvironmentVariables, name: string): string =>
   environment[name] || environment[name.toLowerCase()] || "";
 
 /** Returns the proxy for a URL, or null to connect directly. @throws Error if the proxy setting is unusable. */
-export function proxyFor(url: URL, environment: Environment): URL | null {
+export function proxyFor(url: URL, environment: EnvironmentVariables): URL | null {
   const name = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
   const value = variable(environment, name);
   if (value === "" || isDirect(url, environment)) return null;
@@ -29,7 +29,7 @@ export function proxyFor(url: URL, environment: Environment): URL | null {
 }
 
 /** True for loopback, and for a match in NO_PROXY: `*`, a network, or an address or domain with an optional port. */
-export function isDirect(url: URL, environment: Environment): boolean {
+export function isDirect(url: URL, environment: EnvironmentVariables): boolean {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1").replace(/\.$/, "");
   const port = url.port || (url.protocol === "https:" ? "443" : "80");
   const ip = parseIp(host);

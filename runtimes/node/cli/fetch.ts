@@ -5,9 +5,9 @@
 // does `import "node:http"`. A command's client therefore gets light stand-ins for both.
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage, RequestOptions } from "node:http";
 import { pipeline, Readable } from "node:stream";
-import type { Fetch, Sent, TransportOptions } from "../../../src/cli/io.ts";
+import type { Fetch, Sent, CliTransportOptions } from "../../../src/cli/io.ts";
 import { LOOPBACK, UNREF } from "../../../src/client/call-fetch.ts";
-import type { Upload } from "../http/upload.ts";
+import type { BodyUpload } from "../http/upload.ts";
 import { RESENDS_FROM_SHARED_POOL, RESENDS_ON_BROKEN_CONNECTION } from "../workarounds.ts";
 
 /** The same limit as in the built-in `fetch`. */
@@ -19,11 +19,11 @@ const IDLE_MS = 5000;
 /** A tree of keys. Its values are in base64, so even random ones shrink by a quarter. */
 const KEY_TREE = /\/v1\/kv\/[^?]*\?(?:.*&)?recurse\b/;
 
-const uploads = new WeakMap<AbortSignal, Upload>();
+const uploads = new WeakMap<AbortSignal, BodyUpload>();
 
 /** See `CliIo.followUpload`. */
 export async function followUpload(signal: AbortSignal): Promise<() => Promise<Sent>> {
-  const upload = new (await import("../http/upload.ts")).Upload();
+  const upload = new (await import("../http/upload.ts")).BodyUpload();
   uploads.set(signal, upload);
   return () => upload.sent();
 }
@@ -34,7 +34,7 @@ type Open = (url: URL, options: RequestOptions, answered: (message: IncomingMess
  * Returns a `fetch` that uses these options. Same-origin redirects are followed with the original method and body.
  * Cross-origin redirects are returned to the caller, because the request may contain a token.
  */
-export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fetch {
+export function cliFetch(options: CliTransportOptions, secure?: Promise<Open>): Fetch {
   async function follow(address: string, init: RequestInit, headers: Headers, zips = false): Promise<LightResponse> {
     if (zips) headers.set("accept-encoding", "gzip");
     let url = new URL(address);
@@ -75,7 +75,7 @@ async function unzipped(message: IncomingMessage): Promise<Readable> {
 }
 
 /** Like `cliFetch`, but checks the certificates now. @throws Error if they are unusable. */
-export async function checkedFetch(options: TransportOptions): Promise<Fetch> {
+export async function checkedFetch(options: CliTransportOptions): Promise<Fetch> {
   if (Object.keys(options).every((name) => name === "unixSocket")) return cliFetch(options);
   const secure = openSecure(options);
   await secure;
@@ -95,7 +95,7 @@ async function openPlain(): Promise<Open> {
     http.request(url, settings.socketPath || isDirect(url, env) ? { ...settings, agent } : settings, answered);
 }
 
-async function openSecure(options: TransportOptions): Promise<Open> {
+async function openSecure(options: CliTransportOptions): Promise<Open> {
   const { request } = await import("node:https");
   const { tlsOptions } = await import("./tls.ts");
   const tls = tlsOptions(options);

@@ -3,7 +3,7 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
 import type { RequestOptions } from "node:https";
 import type { ConnectionOptions } from "node:tls";
-import type { TransportOptions } from "../../../src/cli/io.ts";
+import type { CliTransportOptions } from "../../../src/cli/io.ts";
 import { checkTlsOptions } from "../checks/check-tls.ts";
 import { trustedPool } from "../tls/outside-connections.ts";
 
@@ -12,7 +12,7 @@ const IDLE_MS = 5000;
 
 /** Translates the options for `https.request`. @throws Error if a certificate or key is unusable. */
 export function tlsOptions(
-  { ca, cert, key, serverName, insecure }: TransportOptions,
+  { ca, cert, key, serverName, insecure }: CliTransportOptions,
   keepAlive: boolean = true,
 ): RequestOptions {
   const options: ConnectionOptions = serverName

@@ -4,13 +4,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { LocalServer } from "../../../src/cli/io.ts";
+import type { LoopbackServer } from "../../../src/cli/io.ts";
 
 /** Starts the server. A request's signal aborts when its client disconnects. */
 export async function serveLocally(
   port: number,
   handle: (request: Request) => Promise<Response>,
-): Promise<LocalServer> {
+): Promise<LoopbackServer> {
   const server = createServer(async (incoming, outgoing) => {
     const gone = new AbortController();
     outgoing.once("close", () => gone.abort());

@@ -6,7 +6,12 @@ import { FILES, parseOwn } from "../../../src/features/setup/init-files.ts";
 import type { JoinClock } from "../../../src/features/setup/init/join-by-invitation.ts";
 import { isOfAuthority } from "../../../src/features/setup/invitation-text.ts";
 import { rotationForm } from "../../../src/features/setup/lock-out/rotation.ts";
-import { asInvitation, digestOfSecret, parseSecret, type Secret } from "../../../src/features/setup/secrets/secret.ts";
+import {
+  asInvitation,
+  digestOfSecret,
+  parseSecret,
+  type SetupSecret,
+} from "../../../src/features/setup/secrets/secret.ts";
 import type { SecretRequest } from "../../../src/features/setup/secrets/set-up.ts";
 import { GET_CURRENT, SECRET_VARIABLE } from "../../../src/features/setup/secrets/variables.ts";
 import { refused } from "../../../src/types/error.ts";
@@ -19,7 +24,7 @@ const FILE_BYTES_MAX = 1024 * 1024;
 const UNREADABLE = "unreadable";
 
 /** @param name the variable, whose value is the secret or its path. @throws OperationalError without the secret */
-export function readSecret(name: string, value: string): Secret {
+export function readSecret(name: string, value: string): SetupSecret {
   try {
     return parseSecret(name === SECRET_VARIABLE ? value : fileAt(value));
   } catch (error) {
@@ -44,7 +49,7 @@ function fileAt(path: string): string {
 export function checkSecret(name: string, value: string, own: { dataDir: string; authorities: string }): string {
   const warn = (what: string): void =>
     print(`==> ${what}. This agent uses its data, but could not join again without it. ${GET_CURRENT}.\n`);
-  let secret: Secret;
+  let secret: SetupSecret;
   try {
     secret = readSecret(name, value);
   } catch (error) {
@@ -63,7 +68,11 @@ export function checkSecret(name: string, value: string, own: { dataDir: string;
 }
 
 /** For an agent without data. Returns the secret's digest. @throws OperationalError */
-export async function setUp(secret: Secret, request: SecretRequest, clock: JoinClock & SigningHost): Promise<string> {
+export async function setUp(
+  secret: SetupSecret,
+  request: SecretRequest,
+  clock: JoinClock & SigningHost,
+): Promise<string> {
   const { setUpFrom } = await import("../../../src/features/setup/secrets/set-up.ts");
   const { nodeInstaller } = await import("../cli/init-installer.ts");
   await setUpFrom(secret, request, nodeInstaller(), clock, (why) => print(`==> Waiting to join: ${why}\n`));

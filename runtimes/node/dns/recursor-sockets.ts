@@ -2,7 +2,7 @@
 // port, and accepts only a reply from the recursor with a matching ID (RFC 5452).
 
 import { connect } from "node:net";
-import type { Transport } from "../../../src/dns/source.ts";
+import type { DnsTransport } from "../../../src/dns/source.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { splitAddress } from "../peers/dialler.ts";
 import { lookup } from "../lookup/look-up.ts";
@@ -18,7 +18,7 @@ let underWay = 0;
  */
 export async function recurse(
   packet: Uint8Array,
-  transport: Transport,
+  transport: DnsTransport,
   recursor: string,
   timeoutMs: number,
 ): Promise<Uint8Array> {

@@ -7,7 +7,7 @@ import { memoryShare } from "../../../src/util/memory-budget.ts";
 import { watchKernelDrops } from "./kernel-drops.ts";
 import { UdpBacklog } from "./udp-backlog.ts";
 import { memoryLimit } from "../host/memory-limit.ts";
-import type { DnsHandle, DnsListener, DnsListenOptions } from "./tcp.ts";
+import type { DnsPacketHandler, DnsListener, DnsListenOptions } from "./tcp.ts";
 import { ownAddresses } from "../host/facts.ts";
 import { listenError } from "../sockets/open-port.ts";
 
@@ -25,20 +25,24 @@ const FIRST_UNPRIVILEGED_PORT = 1024;
 export type Sharing = "port" | "address" | "none";
 
 /** Sends a packet, or drops it. */
-export type Send = (packet: Uint8Array, port: number, address: string) => void;
+export type SendPacket = (packet: Uint8Array, port: number, address: string) => void;
 
 /** A bound socket. */
 export interface UdpSocket extends DnsListener {
-  readonly send: Send;
+  readonly send: SendPacket;
   /** As `BacklogHost.limit`. Absent if the socket has only the system's small buffer. */
   limit?(packets: number): void;
 }
 
 /** Binds a socket, which passes its packets to `receive`. Rejects with the runtime's error. */
-export type OpenUdp = (address: string, port: number, sharing: Sharing, receive: Send) => Promise<UdpSocket>;
+export type OpenUdp = (address: string, port: number, sharing: Sharing, receive: SendPacket) => Promise<UdpSocket>;
 
 /** @throws OperationalError that names the address. */
-export async function listenDnsUdp(open: OpenUdp, handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
+export async function listenDnsUdp(
+  open: OpenUdp,
+  handle: DnsPacketHandler,
+  options: DnsListenOptions,
+): Promise<DnsListener> {
   const { address, port } = options;
   const sockets = new Sockets(open, handle, options);
   try {
@@ -56,7 +60,7 @@ export async function listenDnsUdp(open: OpenUdp, handle: DnsHandle, options: Dn
 class Sockets {
   port: number;
   readonly #open: OpenUdp;
-  readonly #handle: DnsHandle;
+  readonly #handle: DnsPacketHandler;
   readonly #options: DnsListenOptions;
   readonly #byAddress = new Map<string, UdpSocket>();
   readonly #countDrops = watchKernelDrops((count) => this.#options.report?.dropped?.(count));
@@ -65,7 +69,7 @@ class Sockets {
   #isClosed = false;
   #isLookingUp = false;
 
-  constructor(open: OpenUdp, handle: DnsHandle, options: DnsListenOptions) {
+  constructor(open: OpenUdp, handle: DnsPacketHandler, options: DnsListenOptions) {
     this.#open = open;
     this.#handle = handle;
     this.#options = options;
@@ -74,7 +78,7 @@ class Sockets {
 
   async add(address: string): Promise<void> {
     let socket: UdpSocket | undefined;
-    const send: Send = (...packet) => socket?.send(...packet);
+    const send: SendPacket = (...packet) => socket?.send(...packet);
     const reply = isWildcard(address) ? this.#fromAskedAddress(send) : send;
     const backlog = new UdpBacklog({
       now: () => performance.now(),
@@ -136,7 +140,7 @@ class Sockets {
   }
 
   /** The wildcard gets what was sent to an address without a socket. A local client's own socket tells which. */
-  #fromAskedAddress(otherwise: Send): Send {
+  #fromAskedAddress(otherwise: SendPacket): SendPacket {
     return (packet, port, address) => {
       if (this.#sharing === "none" || this.#isLookingUp || !address.startsWith("127."))
         return otherwise(packet, port, address);
@@ -162,7 +166,12 @@ async function loopbackPeerOf(ownPort: number, peerPort: number): Promise<string
 }
 
 /** Answers packets, synchronously if possible. It never throws: the handler's errors go to `onError`. */
-function answering(handle: DnsHandle, { onError, report }: DnsListenOptions, backlog: UdpBacklog, send: Send): Send {
+function answering(
+  handle: DnsPacketHandler,
+  { onError, report }: DnsListenOptions,
+  backlog: UdpBacklog,
+  send: SendPacket,
+): SendPacket {
   const waitingMax = memoryShare({ memoryBytes: memoryLimit() }, "waiting") / QUERY_BYTES;
   let waiting = 0;
   const answerLater = async (pending: Promise<Uint8Array | null>, port: number, address: string): Promise<void> => {

@@ -13,7 +13,7 @@ import type { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts"
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { beginsHeartbeat } from "./heartbeats.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
-import { type Arrival, type Connection, connectionOf, isWrite } from "../sockets/connection.ts";
+import { type AcceptTime, type Connection, connectionOf, isWrite } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { inBurst } from "./reply-bursts.ts";
 import { onEndOfInput } from "./stream-request.ts";
@@ -116,7 +116,7 @@ class PlainRequest implements HttpRequest {
     return this.#connection.remoteAddress;
   }
 
-  get arrival(): Arrival | undefined {
+  get arrival(): AcceptTime | undefined {
     return this.#connection.arrival;
   }
 
@@ -190,7 +190,7 @@ export class PlainConnection {
     return addressOf(this.#socket);
   }
 
-  get arrival(): Arrival | undefined {
+  get arrival(): AcceptTime | undefined {
     return this.#connection.arrival;
   }
 

@@ -4,7 +4,7 @@ import { nextTick } from "node:process";
 import { setImmediate } from "node:timers";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { WaitQueue } from "../../../src/rpc/admission/wait-queue.ts";
-import type { Arrival } from "../sockets/connection.ts";
+import type { AcceptTime } from "../sockets/connection.ts";
 import { AcceptRounds } from "./accept-first.ts";
 import { isHeartbeat } from "./heartbeats.ts";
 import { UnreadConnections } from "./unread-connections.ts";
@@ -14,7 +14,7 @@ const SLICE_MS = 150;
 /** The runtime reads ahead in a body before its memory is counted, so only this many connections start at once. */
 const GROUP_SIZE = 32;
 
-type Asked = Pick<HttpRequest, "method" | "target" | "isOutOfOrder"> & { readonly arrival?: Arrival | undefined };
+type Asked = Pick<HttpRequest, "method" | "target" | "isOutOfOrder"> & { readonly arrival?: AcceptTime | undefined };
 
 /** Calls `then` once the sockets have been read again. */
 const afterNextPoll = (then: () => void): void => void setImmediate(() => setImmediate(then));
@@ -49,7 +49,7 @@ export class Intake {
   }
 
   /** Lets a paused connection start in its turn. */
-  readonly startInTurn = (start: (arrival: Arrival) => void): void => {
+  readonly startInTurn = (start: (arrival: AcceptTime) => void): void => {
     if (this.#inGroup >= GROUP_SIZE) return this.#unread.add(start, performance.now());
     if (this.#inGroup === 0) this.#planGroup();
     this.#inGroup += 1;

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
-import { type Arrival, connectionOf } from "../sockets/connection.ts";
+import { type AcceptTime, connectionOf } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { lastWords } from "./last-words.ts";
 import { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
@@ -32,7 +32,7 @@ export class NodeRequest implements HttpRequest {
     this.target = message.url as string;
   }
 
-  get arrival(): Arrival | undefined {
+  get arrival(): AcceptTime | undefined {
     return connectionOf(this.#message.socket).arrival;
   }
 

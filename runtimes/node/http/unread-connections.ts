@@ -3,7 +3,7 @@
 import { pathOf } from "../../../src/http/canonical-path.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { fnv1a64 } from "../../../src/util/fnv.ts";
-import type { Arrival } from "../sockets/connection.ts";
+import type { AcceptTime } from "../sockets/connection.ts";
 
 /** A connection that cannot be read for this long shows overload. A shorter wait is a burst. */
 const OVERDUE_MS = 3000;
@@ -16,7 +16,7 @@ const READ_MS_MAX = 30_000;
 
 /** First in, first out, but mostly the newest first from the moment that one is overdue until none is left. */
 export class UnreadConnections {
-  readonly #waiting: { readonly start: (arrival: Arrival) => void; readonly atMs: number }[] = [];
+  readonly #waiting: { readonly start: (arrival: AcceptTime) => void; readonly atMs: number }[] = [];
   /** When the latest write to each path arrived, by the path's hash. It is kept while connections may be unread. */
   readonly #writtenAtMs = new Map<bigint, number>();
   #passedAtMs = -Infinity;
@@ -26,7 +26,7 @@ export class UnreadConnections {
     return this.#waiting.length;
   }
 
-  add(start: (arrival: Arrival) => void, nowMs: number): void {
+  add(start: (arrival: AcceptTime) => void, nowMs: number): void {
     this.#waiting.push({ start, atMs: nowMs });
   }
 
@@ -47,7 +47,7 @@ export class UnreadConnections {
    * Notes a write, and returns true if a later one to its path has gone ahead.
    * @param arrival that of its connection, if it is the first request there
    */
-  noteWrite(target: string, arrival: Arrival | undefined): boolean {
+  noteWrite(target: string, arrival: AcceptTime | undefined): boolean {
     const written = this.#writtenAtMs;
     if (this.#waiting.length === 0 && written.size === 0 && arrival?.isPassed !== true) return false;
     const nowMs = performance.now();

@@ -25,7 +25,7 @@ export function writeInSlices(request: ClientRequest, body: Uint8Array, taken: (
 }
 
 /** The body of one request. */
-export class Upload {
+export class BodyUpload {
   #request: ClientRequest | null = null;
   #takenBytes = 0;
 

@@ -2,7 +2,7 @@
 // machine's DNS servers with the runtime's asynchronous client.
 import { Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
-import type { Forecast, Question } from "./lookup-queue.ts";
+import type { LookupForecast, HostLookup } from "./lookup-queue.ts";
 import { isPermitted, type ResolverFiles, resolverFiles } from "./resolver-files.ts";
 
 /** An answer that takes longer came from a second server, for which the system would wait too. */
@@ -19,7 +19,7 @@ interface DnsReply {
 }
 
 /** It returns addresses only where the system would return the same ones. */
-export async function forecast({ name, family }: Question): Promise<Forecast> {
+export async function forecast({ name, family }: HostLookup): Promise<LookupForecast> {
   const files = resolverFiles();
   const listed = files.hosts.get(name.toLowerCase())?.filter((each) => family === 0 || isIP(each) === family) ?? [];
   if (listed.length > 0) return files.isPlain ? withFamilies(listed) : "quick";
@@ -62,5 +62,5 @@ function spellings(name: string, { search, ndots }: ResolverFiles): string[] {
   return name.split(".").length > ndots ? [`${name}.`, ...below] : [...below, `${name}.`];
 }
 
-const withFamilies = (addresses: readonly string[]): Forecast =>
+const withFamilies = (addresses: readonly string[]): LookupForecast =>
   addresses.map((address) => ({ address, family: isIP(address) }));

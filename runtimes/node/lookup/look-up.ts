@@ -4,7 +4,7 @@ import { isIP, type LookupFunction } from "node:net";
 import { OperationalError } from "../../../src/types/error.ts";
 import { poolThreads } from "../host/thread-pool.ts";
 import { forecast } from "./forecast.ts";
-import { LookupQueue, type Question } from "./lookup-queue.ts";
+import { LookupQueue, type HostLookup } from "./lookup-queue.ts";
 
 let queue: LookupQueue | undefined;
 
@@ -24,7 +24,7 @@ export const lookup: LookupFunction = (name, options, done) => {
   );
 };
 
-function system({ name, ...options }: Question): Promise<LookupAddress[]> {
+function system({ name, ...options }: HostLookup): Promise<LookupAddress[]> {
   return new Promise((resolve, reject) => {
     dns.lookup(name, { ...options, all: true }, (error, all) => (error ? reject(error) : resolve(all)));
   });

@@ -3,30 +3,30 @@
 import type { LookupAddress } from "node:dns";
 
 /** What to look up, as for `dns.lookup`. */
-export interface Question {
+export interface HostLookup {
   readonly name: string;
   readonly family: 0 | 4 | 6;
   readonly hints: number;
 }
 
 /** What can be learned without a thread: the system's answer itself, that it will come quickly, or nothing. */
-export type Forecast = LookupAddress[] | "quick" | "unknown";
+export type LookupForecast = LookupAddress[] | "quick" | "unknown";
 
 /** Dependencies of `LookupQueue`. */
 export interface LookupQueueOptions {
   /** How many calls of `system` may run at once. At least 2. */
   threads: number;
-  system(question: Question): Promise<LookupAddress[]>;
-  forecast(question: Question): Promise<Forecast>;
+  system(question: HostLookup): Promise<LookupAddress[]>;
+  forecast(question: HostLookup): Promise<LookupForecast>;
 }
 
 type Lane = "open" | "reserved";
 
 interface Waiting {
-  readonly question: Question;
+  readonly question: HostLookup;
   readonly settle: (answer: LookupAddress[] | Promise<LookupAddress[]>) => void;
   readonly deadlineMs: number;
-  forecast?: Forecast;
+  forecast?: LookupForecast;
   timer?: ReturnType<typeof setTimeout>;
 }
 
@@ -63,7 +63,7 @@ export class LookupQueue {
   }
 
   /** Equal questions share a lookup. Rejects with the system's error, or with `EAI_AGAIN` if its turn does not come. */
-  lookUp(question: Question): Promise<LookupAddress[]> {
+  lookUp(question: HostLookup): Promise<LookupAddress[]> {
     const key = `${question.family} ${question.hints} ${question.name}`;
     let answer = this.#pending.get(key);
     if (answer !== undefined) return answer;
@@ -80,7 +80,7 @@ export class LookupQueue {
 
   #forecastAfter(entry: Waiting, delayMs: number): void {
     entry.timer = setTimeout(async () => {
-      const forecast = await this.#options.forecast(entry.question).catch((): Forecast => "unknown");
+      const forecast = await this.#options.forecast(entry.question).catch((): LookupForecast => "unknown");
       if (!this.#waiting.has(entry)) return;
       entry.forecast = forecast;
       if (Array.isArray(forecast) || performance.now() >= entry.deadlineMs) {
@@ -143,7 +143,7 @@ export class LookupQueue {
   }
 
   /** Asks once more, because the name may have been found only because DNS has just come back. */
-  async #noteIfLocal(question: Question, outcome: Outcome): Promise<void> {
+  async #noteIfLocal(question: HostLookup, outcome: Outcome): Promise<void> {
     const forecast = await this.#options.forecast(question).catch(() => null);
     if (forecast !== "unknown" || this.#outcomes.get(question.name) !== outcome) return;
     this.#outcomes.set(question.name, { ...outcome, isLocal: true });
@@ -151,5 +151,5 @@ export class LookupQueue {
   }
 }
 
-const timedOut = ({ name }: Question): Error =>
+const timedOut = ({ name }: HostLookup): Error =>
   Object.assign(new Error(`lookup ${name}: i/o timeout`), { code: "EAI_AGAIN", syscall: "getaddrinfo" });

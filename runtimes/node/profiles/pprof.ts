@@ -3,15 +3,15 @@
 import { gzipSync } from "node:zlib";
 
 /** A function in a stack, as the inspector describes it. Lines count from 0. */
-export interface Frame {
+export interface StackFrame {
   readonly functionName: string;
   readonly url: string;
   readonly lineNumber: number;
 }
 
 /** An amount that is attributed to a stack. The innermost frame comes first. */
-export interface Sample {
-  readonly stack: readonly Frame[];
+export interface StackSample {
+  readonly stack: readonly StackFrame[];
   readonly value: number;
 }
 
@@ -24,7 +24,7 @@ const MAPPING_ID = 1;
 /** Encodes a profile that ends now. */
 export function encodeProfile(
   [type, unit]: ValueType,
-  samples: readonly Sample[],
+  samples: readonly StackSample[],
   durationMs: number,
 ): Uint8Array<ArrayBuffer> {
   const fields: Uint8Array[] = [];
@@ -38,7 +38,7 @@ export function encodeProfile(
   };
   /** Each function has one location with the same ID. The values are encoded IDs. */
   const locations = new Map<string, Uint8Array>();
-  const location = ({ functionName, url, lineNumber }: Frame): Uint8Array => {
+  const location = ({ functionName, url, lineNumber }: StackFrame): Uint8Array => {
     const key = `${url}:${lineNumber}:${functionName}`;
     if (!locations.has(key)) {
       const id = locations.size + 1;

@@ -4,7 +4,7 @@ import { type HeapProfiler, type Profiler, Session } from "node:inspector";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProfileOrder } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { encodeProfile, type Frame, type Sample, type ValueType } from "./pprof.ts";
+import { encodeProfile, type StackFrame, type StackSample, type ValueType } from "./pprof.ts";
 import { LACKS_V8_HEAP, PROFILES_IDLE_TIME_AS_PROGRAM } from "../workarounds.ts";
 
 /** The sampling rates are Go's. */
@@ -40,7 +40,7 @@ function post<T>(method: string, params: object = {}): Promise<T> {
   });
 }
 
-async function cpuSamples(wait: () => Promise<void>): Promise<Sample[]> {
+async function cpuSamples(wait: () => Promise<void>): Promise<StackSample[]> {
   if (isProfilingCpu)
     throw new OperationalError("refused", "Could not enable CPU profiling: cpu profiling already in use");
   isProfilingCpu = true;
@@ -57,7 +57,7 @@ async function cpuSamples(wait: () => Promise<void>): Promise<Sample[]> {
   }
 }
 
-function byStack({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile): Sample[] {
+function byStack({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile): StackSample[] {
   const parents = new Map(nodes.flatMap((node) => (node.children ?? []).map((id) => [id, node] as const)));
   const timesUs = new Map<number, number>();
   // Bun takes no samples while it waits, so a long gap is not work.
@@ -66,7 +66,7 @@ function byStack({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile): Sa
   return nodes
     .filter(({ id }) => timesUs.has(id))
     .map((leaf) => {
-      const stack: Frame[] = [];
+      const stack: StackFrame[] = [];
       for (let node = leaf; parents.has(node.id); node = parents.get(node.id) as typeof leaf)
         stack.push(node.callFrame);
       return { stack, value: (timesUs.get(leaf.id) as number) * 1000 };
@@ -74,12 +74,12 @@ function byStack({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile): Sa
 }
 
 /** Live memory by the stack that allocated it. Sampling starts with the first call, and then stays on. */
-async function heapSamples(): Promise<Sample[]> {
+async function heapSamples(): Promise<StackSample[]> {
   if (!isSamplingHeap) await post("HeapProfiler.startSampling", { samplingInterval: HEAP_INTERVAL_BYTES });
   isSamplingHeap = true;
   const { profile } = await post<HeapProfiler.GetSamplingProfileReturnType>("HeapProfiler.getSamplingProfile");
-  const samples: Sample[] = [];
-  const visit = ({ selfSize, children }: HeapProfiler.SamplingHeapProfileNode, stack: Frame[]): void => {
+  const samples: StackSample[] = [];
+  const visit = ({ selfSize, children }: HeapProfiler.SamplingHeapProfileNode, stack: StackFrame[]): void => {
     if (selfSize > 0) samples.push({ stack, value: selfSize });
     for (const child of children) visit(child, [child.callFrame, ...stack]);
   };
@@ -89,20 +89,20 @@ async function heapSamples(): Promise<Sample[]> {
 }
 
 /** Bun cannot sample allocations, but it can count live objects by type. */
-function objectCounts(): Sample[] {
+function objectCounts(): StackSample[] {
   const jsc = process.getBuiltinModule("bun:jsc") as unknown as {
     heapStats(): { objectTypeCounts: Record<string, number> };
   };
   return Object.entries(jsc.heapStats().objectTypeCounts).map(([type, count]) => labelled(type, count));
 }
 
-const labelled = (functionName: string, value: number): Sample => ({
+const labelled = (functionName: string, value: number): StackSample => ({
   stack: [{ functionName, url: "", lineNumber: -1 }],
   value,
 });
 
-function difference(after: readonly Sample[], before: readonly Sample[]): Sample[] {
-  const sums = new Map<string, Sample>();
+function difference(after: readonly StackSample[], before: readonly StackSample[]): StackSample[] {
+  const sums = new Map<string, StackSample>();
   for (const { stack, value } of [...after, ...before.map((old) => ({ ...old, value: -old.value }))]) {
     const key = JSON.stringify(stack);
     sums.set(key, { stack, value: value + (sums.get(key)?.value ?? 0) });

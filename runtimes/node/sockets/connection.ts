@@ -15,7 +15,7 @@ const BUSY = Number.POSITIVE_INFINITY;
 const connections = new WeakMap<Socket | Http2Session, Connection>();
 
 /** When a connection was accepted, by `performance.now()`, and whether later ones may have been read before it. */
-export interface Arrival {
+export interface AcceptTime {
   readonly atMs: number;
   readonly isPassed: boolean;
 }
@@ -35,7 +35,7 @@ export class Connection {
   /** That reply has begun, so a request that is pipelined behind it must not run. */
   hasLastReply = false;
   /** Set until its first request is answered, on a port that paces its connections. */
-  arrival: Arrival | undefined;
+  arrival: AcceptTime | undefined;
   /** Its latest request is a write. */
   isWriting = false;
   /** It was refused for lack of descriptors. */

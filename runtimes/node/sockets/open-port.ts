@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { OperationalError } from "../../../src/types/error.ts";
 import { plainAddress, joinHostPort } from "../../../src/util/ip-address.ts";
 import { bindUnix, type UnixSocket } from "./unix-socket.ts";
-import { type Arrival, connectionOf } from "./connection.ts";
+import { type AcceptTime, connectionOf } from "./connection.ts";
 import { keepAlive } from "./keep-alive.ts";
 import { REPORTS_MISSING_ADDRESS_AS_EINVAL } from "../workarounds.ts";
 
@@ -14,7 +14,7 @@ export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => v
 /** Options for `listen`. */
 export interface ListenOptions {
   /** With `tls`, nothing is read from a new connection until this calls `start`. */
-  pace?: ((start: (arrival: Arrival) => void) => void) | undefined;
+  pace?: ((start: (arrival: AcceptTime) => void) => void) | undefined;
   address: string;
   port: number;
   /** Listen here instead of on the address and port. */

@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import { OperationalError } from "../../../src/types/error.ts";
 import { errorCode, isDiskFull, nodeFileSystem, storageError } from "./file-system.ts";
 import { type KernelLock, lockInKernel } from "./kernel-lock.ts";
-import { describeSelf, type Holder, judgeHolder, parseHolder, type Verdict } from "./lock-holder.ts";
+import { describeSelf, type LockFileHolder, judgeHolder, parseHolder, type LockFileVerdict } from "./lock-holder.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 import { onDisk } from "../host/thread-pool.ts";
 import { every } from "../../shared-tick.ts";
@@ -111,7 +111,7 @@ async function highestLock(dir: string): Promise<number> {
 }
 
 /** Removes the lock files before ours, and drafts that a crash left. */
-async function removeOld(dir: string, mine: number, me: Holder, draftMs: number): Promise<void> {
+async function removeOld(dir: string, mine: number, me: LockFileHolder, draftMs: number): Promise<void> {
   for (const name of await fs.promises.readdir(dir)) {
     if (!name.startsWith(PREFIX) || name.includes(me.token)) continue;
     const path = `${dir}/${name}`;
@@ -127,7 +127,7 @@ async function isOlderThan(path: string, ms: number): Promise<boolean> {
 }
 
 /** Atomically creates the lock file with its contents. Returns null if another contender was first. */
-async function create(dir: string, path: string, me: Holder): Promise<{ inKernel: KernelLock | null } | null> {
+async function create(dir: string, path: string, me: LockFileHolder): Promise<{ inKernel: KernelLock | null } | null> {
   const draft = `${dir}/${PREFIX}${me.token}`;
   let inKernel: KernelLock | null = null;
   try {
@@ -154,7 +154,7 @@ async function create(dir: string, path: string, me: Holder): Promise<{ inKernel
 }
 
 /** On a full disk the file stays empty. As long as it is touched, contenders assume that its holder is starting. */
-async function writeHolder(path: string, holder: Holder, flag = "w"): Promise<void> {
+async function writeHolder(path: string, holder: LockFileHolder, flag = "w"): Promise<void> {
   const file = await fs.promises.open(path, flag);
   try {
     await file.writeFile(`${JSON.stringify(holder)}\n`);
@@ -167,8 +167,11 @@ async function writeHolder(path: string, holder: Holder, flag = "w"): Promise<vo
 }
 
 /** Inspects a lock file. Returns null if it no longer exists. */
-async function look(path: string, me: Holder): Promise<{ holder: Verdict; name: string; touched: number } | null> {
-  let holder: Holder | null;
+async function look(
+  path: string,
+  me: LockFileHolder,
+): Promise<{ holder: LockFileVerdict; name: string; touched: number } | null> {
+  let holder: LockFileHolder | null;
   let touched: number;
   try {
     holder = parseHolder(await fs.promises.readFile(path, "utf8"));
@@ -183,7 +186,7 @@ async function look(path: string, me: Holder): Promise<{ holder: Verdict; name: 
 }
 
 /** On Windows nobody can read a locked file, so the kernel's lock is on an empty one beside it. */
-function companionOf(dir: string, { token }: Holder): string | null {
+function companionOf(dir: string, { token }: LockFileHolder): string | null {
   return process.platform === "win32" ? `${dir}/${PREFIX}${token}.held` : null;
 }
 
@@ -201,7 +204,13 @@ async function lockNewFile(draft: string, companion: string | null): Promise<Ker
   return lock && { file: lock.file, release };
 }
 
-function hold(dir: string, path: string, me: Holder, touchMs: number, inKernel: KernelLock | null): DataDirLock {
+function hold(
+  dir: string,
+  path: string,
+  me: LockFileHolder,
+  touchMs: number,
+  inKernel: KernelLock | null,
+): DataDirLock {
   let isTouching = false;
   const stopTouching = every(touchMs, async () => {
     if (isTouching) return;

@@ -6,7 +6,7 @@ import { errorCode } from "./file-system.ts";
 import { lockInKernel } from "./kernel-lock.ts";
 
 /** The contents of a lock file. */
-export interface Holder {
+export interface LockFileHolder {
   pid: number;
   /** Start of the process in ticks since boot; null where there is no `/proc`. */
   start: string | null;
@@ -25,10 +25,10 @@ export interface Holder {
  * `unseen`: only touches show whether it is alive. `holding`: it has the kernel's lock. `doubtful`: it took none,
  * and the process with its ID may be a paused agent or any other program.
  */
-export type Verdict = "dead" | "alive" | "unseen" | "holding" | "doubtful";
+export type LockFileVerdict = "dead" | "alive" | "unseen" | "holding" | "doubtful";
 
 /** @param lockedPath the file that the holder has locked in the kernel, if it could */
-export function judgeHolder(holder: Holder, me: Holder, lockedPath: string): Verdict {
+export function judgeHolder(holder: LockFileHolder, me: LockFileHolder, lockedPath: string): LockFileVerdict {
   if (holder.released) return "dead";
   const isSameHost = holder.host === me.host;
   const sharesIds = holder.boot === me.boot && holder.namespace === me.namespace;
@@ -46,7 +46,7 @@ export function judgeHolder(holder: Holder, me: Holder, lockedPath: string): Ver
  * A free lock proves death only on the same machine and inode: another mount of a shared folder may not show it.
  * Returns null if either side has no such locks.
  */
-function askKernel(path: string, holder: Holder, isSameMachine: boolean): Verdict | null {
+function askKernel(path: string, holder: LockFileHolder, isSameMachine: boolean): LockFileVerdict | null {
   if (holder.locked === undefined) return null;
   // Shared, so that contenders do not take each other for the holder.
   const lock = lockInKernel(path, "shared");
@@ -56,7 +56,7 @@ function askKernel(path: string, holder: Holder, isSameMachine: boolean): Verdic
   return isSameMachine && lock.file === holder.locked ? "dead" : "unseen";
 }
 
-function askProcess(holder: Holder): Verdict {
+function askProcess(holder: LockFileHolder): LockFileVerdict {
   try {
     process.kill(holder.pid, 0);
   } catch (error) {
@@ -70,18 +70,18 @@ function askProcess(holder: Holder): Verdict {
 }
 
 /** Returns null for a file that is empty or damaged. */
-export function parseHolder(text: string): Holder | null {
+export function parseHolder(text: string): LockFileHolder | null {
   try {
     const value: unknown = JSON.parse(text);
     const isHolder = typeof value === "object" && value !== null && "pid" in value && typeof value.pid === "number";
-    return isHolder ? (value as Holder) : null;
+    return isHolder ? (value as LockFileHolder) : null;
   } catch {
     return null;
   }
 }
 
 /** This process as a holder, with a new token. */
-export function describeSelf(): Holder {
+export function describeSelf(): LockFileHolder {
   return {
     pid: process.pid,
     start: processStat(process.pid)?.start ?? null,

@@ -321,7 +321,7 @@ function getNumber(view: DataView, at: number): number {
 }
 
 /** The condition of the bytes after the last good record. See `judgeTail`. */
-export type Tail = { kind: "clean" } | { kind: "torn"; end: number } | { kind: "damaged"; why: string };
+export type LogTail = { kind: "clean" } | { kind: "torn"; end: number } | { kind: "damaged"; why: string };
 
 /**
  * A torn write leaves whole blocks of this size unchanged: sectors are larger, and a killed process leaves a prefix.
@@ -337,7 +337,7 @@ const TEAR_BYTES = 64;
  *   whereas a torn write would have left zeros.
  * - Anything else: torn. The write did not finish and was never acknowledged.
  */
-export function judgeTail(bytes: Uint8Array, view: DataView, start: number, key: RecordKey): Tail {
+export function judgeTail(bytes: Uint8Array, view: DataView, start: number, key: RecordKey): LogTail {
   const end = lastNonZero(bytes, start, bytes.length);
   if (end === start) return { kind: "clean" };
   for (let at = start + ALIGNMENT; at < end; at += ALIGNMENT) {

@@ -17,7 +17,7 @@ import {
   recordKey,
   segmentIdentity,
   type SegmentHeader,
-  type Tail,
+  type LogTail,
 } from "./log-record.ts";
 
 /**
@@ -56,7 +56,7 @@ export interface ReadSegment {
   /** Checksum of the last record. */
   chain: number;
   sealed: boolean;
-  tail: Tail;
+  tail: LogTail;
 }
 
 /**
@@ -103,7 +103,7 @@ export function readSegment(
     record = next;
     lastRecord = offset;
   }
-  const tail: Tail = sealed ? { kind: "clean" } : judgeTail(bytes, view, record.end, key);
+  const tail: LogTail = sealed ? { kind: "clean" } : judgeTail(bytes, view, record.end, key);
   return {
     path,
     bytes,

@@ -22,7 +22,7 @@ import {
   writeAll,
 } from "./file-system.ts";
 import { findPlace, lostLogError, movedLogWarning, type Place } from "./log-place.ts";
-import { addToGroup, emptyState, type Group, newGroup } from "./log-write-batch.ts";
+import { addToGroup, emptyState, type CallGroup, newGroup } from "./log-write-batch.ts";
 import {
   encodeRecord,
   type LogState,
@@ -80,7 +80,7 @@ class FileLogStore implements LogStore {
   /** The durable state, and the state after all queued groups. */
   #written: LogState = emptyState();
   #queued: LogState = this.#written;
-  #groups: Group[] = [];
+  #groups: CallGroup[] = [];
   #isArmed = false;
   /** The record that is being written. */
   #flight: Promise<void> | null = null;
@@ -222,7 +222,7 @@ class FileLogStore implements LogStore {
   };
 
   /** Makes one record durable. If it cannot, it refuses all queued calls or fails the store. Never rejects. */
-  async #flush(group: Group): Promise<void> {
+  async #flush(group: CallGroup): Promise<void> {
     const size = recordBytes(group.payloadBytes);
     let step = `Cannot make room in ${this.#dir}`;
     try {
@@ -253,13 +253,13 @@ class FileLogStore implements LogStore {
     if (this.#groups.length > 0) this.#arm();
   }
 
-  #encode(group: Group, size: number): number {
+  #encode(group: CallGroup, size: number): number {
     if (this.#scratch.length < size) this.#scratch = new Uint8Array(Math.max(size, this.#scratch.length * 2));
     const at = { offset: this.#end, previous: this.#chain, key: this.#key };
     return encodeRecord(this.#scratch, group.operations, at);
   }
 
-  #flushed(group: Group, size: number, crc: number): void {
+  #flushed(group: CallGroup, size: number, crc: number): void {
     this.#space.written(this.#end, this.#end + size);
     this.#end += size;
     this.#chain = crc;

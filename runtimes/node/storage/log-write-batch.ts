@@ -3,7 +3,7 @@ import type { OperationalError } from "../../../src/types/error.ts";
 import type { LogState, Operation } from "./log-record.ts";
 
 /** The calls that share one record. */
-export interface Group {
+export interface CallGroup {
   operations: Operation[];
   payloadBytes: number;
   /** Only groups without entries may use the reserved space. */
@@ -26,7 +26,7 @@ export function emptyState(): LogState {
 }
 
 /** Creates an empty group that follows `state`. */
-export function newGroup(state: LogState): Group {
+export function newGroup(state: LogState): CallGroup {
   let resolve: () => void = () => {};
   let reject: (error: OperationalError) => void = () => {};
   const promise = new Promise<void>((onDone, onError) => {
@@ -49,7 +49,7 @@ export function newGroup(state: LogState): Group {
 }
 
 /** Adds an operation whose payload size is `bytes`. */
-export function addToGroup(group: Group, operation: Operation, bytes: number): void {
+export function addToGroup(group: CallGroup, operation: Operation, bytes: number): void {
   group.operations.push(operation);
   group.payloadBytes += bytes;
   const { state } = group;

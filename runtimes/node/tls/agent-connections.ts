@@ -30,7 +30,7 @@ const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
  * which then close when idle. Connections are pooled by the identity that was verified, so a server never gets a call
  * meant for another datacenter.
  */
-export class Outgoing {
+export class OutgoingConnections {
   readonly #state: TlsState;
   readonly #failed: (address: string, why: string) => void;
 

@@ -18,7 +18,7 @@ import { Certificates, type TlsState } from "./certificate-holder.ts";
 import { verifiedFetch } from "./outside-fetch.ts";
 import { http2Server } from "./http2.ts";
 import { credentialFrom, verifiedCertificate } from "./peer-identity.ts";
-import { Outgoing } from "./agent-connections.ts";
+import { OutgoingConnections } from "./agent-connections.ts";
 import { allowsHttp2 } from "./versions-and-ciphers.ts";
 import { CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE } from "../workarounds.ts";
 
@@ -31,7 +31,7 @@ export class NodeTls extends Certificates implements AgentTls {
   /** The transport for all calls to other agents. Null if only clients use TLS. */
   readonly peers: Peers | null = null;
   readonly #failed: (address: string, why: string) => void;
-  readonly #outgoing = this.derive((state) => new Outgoing(state, this.#failed));
+  readonly #outgoing = this.derive((state) => new OutgoingConnections(state, this.#failed));
 
   /** @throws OperationalError if a file is invalid or this runtime cannot honour a setting. */
   constructor(config: AgentConfig, report: (event: ReportEvent) => void) {

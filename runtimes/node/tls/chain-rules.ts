@@ -5,7 +5,7 @@ import type { X509Certificate } from "node:crypto";
 import { hex } from "../../../src/util/bytes.ts";
 
 /** What the peer is in this connection. */
-export type Role = "server" | "client";
+export type TlsRole = "server" | "client";
 
 /** One value of DER (X.690). */
 export interface DerValue {
@@ -24,7 +24,7 @@ const BASIC_CONSTRAINTS = "551d13";
 const NAME_CONSTRAINTS = "551d1e";
 const EXTENDED_USAGE = "551d25";
 const ANY_USAGE = "551d2500";
-const USAGES: Readonly<Record<Role, string>> = { server: "2b06010505070301", client: "2b06010505070302" };
+const USAGES: Readonly<Record<TlsRole, string>> = { server: "2b06010505070301", client: "2b06010505070302" };
 /** Those that OpenSSL lets be critical: the four above, alternative names, policies, CRL points and Netscape's type. */
 const KNOWN = /^(?:551d(?:0f|11|13|1e|1f|20|21|24|25|36)|6086480186f8420101)$/;
 /** RSA with MD2, MD4, MD5 or SHA-1, and ECDSA or DSA with SHA-1. */
@@ -32,7 +32,7 @@ const WEAK_SIGNATURE = /^(?:2a864886f70d01010[2-5]|2b0e03021d|2a8648ce3d0401|2a8
 const KEY_CERT_SIGN = 0x04;
 const DIGITAL_SIGNATURE = 0x80;
 /** digitalSignature and keyAgreement, and for a server keyEncipherment. One of them is enough. */
-const HANDSHAKE_USAGES: Readonly<Record<Role, number>> = { server: 0xa8, client: 0x88 };
+const HANDSHAKE_USAGES: Readonly<Record<TlsRole, number>> = { server: 0xa8, client: 0x88 };
 /** Go's limit. Newer versions of OpenSSL want 2048. */
 const RSA_BITS_MIN = 1024;
 
@@ -49,7 +49,7 @@ export function weakness(path: readonly X509Certificate[]): string | null {
 }
 
 /** Why a path breaks the limits that its certificates state, or null. Name constraints are not checked. */
-export function violation(path: readonly X509Certificate[], role: Role): string | null {
+export function violation(path: readonly X509Certificate[], role: TlsRole): string | null {
   for (const [depth, each] of path.entries()) {
     if (!isCurrent(each)) return `${nameOf(each)} is not valid at this time`;
     const fault = depth === 0 ? leafFault(each, role) : issuerFault(each, path.slice(1, depth), role);
@@ -71,11 +71,11 @@ export const maySignHandshakes = (leaf: X509Certificate): boolean => allows(leaf
 export const LACKS_SIGNATURE =
   "its key usage lacks digitalSignature, which Consul ignores. Issue the certificate again with digitalSignature";
 
-const leafFault = (leaf: X509Certificate, role: Role): string | null =>
+const leafFault = (leaf: X509Certificate, role: TlsRole): string | null =>
   allows(leaf, HANDSHAKE_USAGES[role]) ? null : `has a key usage that is not for a ${role}`;
 
 /** @param below the CAs between it and the peer's certificate */
-function issuerFault(issuer: X509Certificate, below: readonly X509Certificate[], role: Role): string | null {
+function issuerFault(issuer: X509Certificate, below: readonly X509Certificate[], role: TlsRole): string | null {
   const extensions = extensionsOf(issuer);
   const valueOf = (id: string): DerValue | undefined => derValues(extensions.get(id)?.content ?? new Uint8Array())[0];
   for (const [id, { isCritical }] of extensions)

@@ -5,7 +5,7 @@
 // certificate that it cannot decode in the same way, and anybody can change the encoding outside the signed part.
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
-import { type DerValue, derValues, nameConstraintsOf, type Role, violation, weakness } from "./chain-rules.ts";
+import { type DerValue, derValues, nameConstraintsOf, type TlsRole, violation, weakness } from "./chain-rules.ts";
 import { REFUSES_CA_AS_LEAF, SKIPS_CHAIN_RULES, SKIPS_CHECKS_OF_ODD_CERTIFICATES } from "../workarounds.ts";
 
 const CHAIN_MAX = 10;
@@ -37,7 +37,7 @@ export function sentChain(peer: DetailedPeerCertificate): X509Certificate[] {
 export function chainFault(
   peer: DetailedPeerCertificate,
   roots: readonly X509Certificate[],
-  role: Role,
+  role: TlsRole,
 ): string | null {
   try {
     const paths = signedPaths(sentChain(peer), roots);

@@ -2,7 +2,7 @@
 // It connects without TLS to a relay on loopback, and the relay forwards the bytes over a connection that we verified.
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import type { Environment } from "../checks/proxy-environment.ts";
+import type { EnvironmentVariables } from "../checks/proxy-environment.ts";
 import { connectToUrl } from "./outside-connections.ts";
 
 /** The part of https://docs.deno.com/api/deno/~/Deno.createHttpClient that is used here. */
@@ -14,7 +14,7 @@ declare const Deno: {
 export interface Trust {
   /** The default is the machine's. */
   readonly authorities?: string[];
-  readonly environment: Environment;
+  readonly environment: EnvironmentVariables;
 }
 
 /**

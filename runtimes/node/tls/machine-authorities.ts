@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 // Old runtimes lack `getCACertificates`. Importing it by name would stop every command there.
 import nodeTls from "node:tls";
-import type { Environment } from "../checks/proxy-environment.ts";
+import type { EnvironmentVariables } from "../checks/proxy-environment.ts";
 import { HAS_OWN_CA_VARIABLE } from "../workarounds.ts";
 
 /** Where distributions keep their bundle. The first one that exists counts. */
@@ -24,7 +24,7 @@ let roots: X509Certificate[] | undefined;
 /** This process's CAs. They are read once, at the first connection that needs them. */
 export const machineRoots = (): X509Certificate[] => (roots ??= readMachineRoots(process.env));
 
-function readMachineRoots(env: Environment): X509Certificate[] {
+function readMachineRoots(env: EnvironmentVariables): X509Certificate[] {
   const bundle = (env["SSL_CERT_FILE"] ? [env["SSL_CERT_FILE"]] : BUNDLES).map(textOf).find((text) => text !== "");
   const directories = env["SSL_CERT_DIR"] ? env["SSL_CERT_DIR"].split(":") : DIRECTORIES;
   const files = directories.flatMap((path) => orNone(() => readdirSync(path)).map((name) => join(path, name)));

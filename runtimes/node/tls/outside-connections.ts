@@ -4,7 +4,7 @@ import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { joinHostPort } from "../../../src/util/ip-address.ts";
 import { checkTlsOptions } from "../checks/check-tls.ts";
 import { tunnel } from "../checks/http-proxy.ts";
-import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
+import { type EnvironmentVariables, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { openTrusted } from "./trust.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
@@ -41,7 +41,7 @@ export function connectTrusted(options: ConnectionOptions, signal: AbortSignal):
 export function connectToUrl(
   url: URL,
   tls: ConnectionOptions,
-  environment: Environment,
+  environment: EnvironmentVariables,
   signal: AbortSignal,
 ): Promise<TLSSocket> {
   const named = { ...tls, ...checkTlsOptions({ tlsServerName: "", tlsSkipVerify: false }, url.hostname) };
@@ -61,7 +61,7 @@ export const trustedPool = (tls: ConnectionOptions, options: AgentOptions, signa
   );
 
 /** Like `trustedPool`, but through the proxy that the environment names. */
-export const proxiedPool = (tls: ConnectionOptions, options: AgentOptions, environment: Environment): Agent =>
+export const proxiedPool = (tls: ConnectionOptions, options: AgentOptions, environment: EnvironmentVariables): Agent =>
   poolOf(options, ({ host = "", port }) => {
     const url = new URL(`https://${joinHostPort(host, Number(port))}`);
     return inTime((late) => connectToUrl(url, tls, environment, late));

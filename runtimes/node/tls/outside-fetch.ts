@@ -3,7 +3,7 @@
 import { Agent, type IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { arrivingBody, readBody } from "../peers/call-body.ts";
-import { type Environment, isDirect, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
+import { type EnvironmentVariables, isDirect, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { httpCall } from "../http/client.ts";
 import { proxiedPool } from "./outside-connections.ts";
 import { FETCH_LACKS_SOCKS_AND_ALL_PROXY } from "../workarounds.ts";
@@ -20,20 +20,21 @@ let shared: Fetch | undefined;
 const requests = new WeakMap<object, Request>();
 
 /** True if this URL needs `httpsFetch`. A runtime's `fetch` does its own lookups, and has its own rules for proxies. */
-export function needsOwnFetch(url: URL, environment: Environment): boolean {
+export function needsOwnFetch(url: URL, environment: EnvironmentVariables): boolean {
   if (url.protocol !== "http:") return url.protocol === "https:";
   if (needsRuntimeProxy(environment)) return isDirect(url, environment);
   return httpProxyIn(environment) !== "" || isIP(url.hostname.replace(/[[\]]/g, "")) === 0;
 }
 
 /** True if plain HTTP must use a proxy that only the runtime's `fetch` knows how to use. */
-export function needsRuntimeProxy(environment: Environment): boolean {
+export function needsRuntimeProxy(environment: EnvironmentVariables): boolean {
   const proxy = httpProxyIn(environment);
   const isForAll = proxy === "" && Boolean(environment["ALL_PROXY"] || environment["all_proxy"]);
   return !FETCH_LACKS_SOCKS_AND_ALL_PROXY && (isForAll || /^socks/i.test(proxy));
 }
 
-const httpProxyIn = (environment: Environment): string => environment["HTTP_PROXY"] || environment["http_proxy"] || "";
+const httpProxyIn = (environment: EnvironmentVariables): string =>
+  environment["HTTP_PROXY"] || environment["http_proxy"] || "";
 
 /** A `fetch` that trusts the machine's CAs and uses the environment's proxy. */
 export async function verifiedFetch(request: Request): Promise<Response> {
@@ -71,7 +72,7 @@ export function withRedirects(once: UrlFetch): UrlFetch {
  */
 export function httpsFetch(
   authorities: string[] | undefined,
-  environment: Environment,
+  environment: EnvironmentVariables,
   read: (reply: IncomingMessage) => Promise<Uint8Array | ReadableStream<Uint8Array>> = readBody,
 ): Fetch {
   const agent = proxiedPool({ ca: authorities }, { keepAlive: true, timeout: IDLE_MS }, environment);

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import type { PeerCredential } from "../../../src/rpc/tls-policy.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
-import type { Role } from "./chain-rules.ts";
+import type { TlsRole } from "./chain-rules.ts";
 import { chainFault, hasSigned, mayBeUnusual } from "./deno-chain.ts";
 import { whyRevoked } from "./revocations.ts";
 import { isUnusualButValid } from "./unusual-chain.ts";
@@ -16,7 +16,7 @@ const ALT_NAME = /([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/gy;
 export function verifiedCertificate(
   socket: TLSSocket,
   { roots }: Pick<Profile, "roots">,
-  role: Role,
+  role: TlsRole,
 ): X509Certificate | string {
   // A resumed session can count as authorized although no certificate was ever presented.
   const raw = socket.getPeerCertificate()?.raw as Buffer | undefined;
@@ -31,7 +31,7 @@ export function verifiedCertificate(
 }
 
 /** The credential of another agent. @param state the state that the handshake used */
-export function credentialOf(socket: TLSSocket, state: TlsState, role: Role): PeerCredential {
+export function credentialOf(socket: TLSSocket, state: TlsState, role: TlsRole): PeerCredential {
   return credentialFrom(verifiedCertificate(socket, state.internalRpc, role), state);
 }
 

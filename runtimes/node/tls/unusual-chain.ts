@@ -22,7 +22,7 @@ import {
 import { parseCertificate } from "../../../src/features/ca/pki/certificate.ts";
 import { findExtension } from "../../../src/features/ca/pki/subject.ts";
 import { hex } from "../../../src/util/bytes.ts";
-import { isCurrent, type Role, violation } from "./chain-rules.ts";
+import { isCurrent, type TlsRole, violation } from "./chain-rules.ts";
 import { hasSigned, sentChain } from "./deno-chain.ts";
 import { REFUSES_CA_AS_LEAF } from "../workarounds.ts";
 
@@ -46,7 +46,7 @@ const KNOWN_MAX = 256;
 const known = new Map<string, X509Certificate[]>();
 
 /** True if the peer's chain is of an unusual kind, and valid under these roots. It does not check names. */
-export function isUnusualButValid(socket: TLSSocket, roots: readonly X509Certificate[], role: Role): boolean {
+export function isUnusualButValid(socket: TLSSocket, roots: readonly X509Certificate[], role: TlsRole): boolean {
   try {
     const sent = sentChain(socket.getPeerCertificate(true));
     const leaf = sent[0] as X509Certificate;
@@ -100,7 +100,7 @@ function hasStrongKey({ publicKey }: X509Certificate): boolean {
 }
 
 /** @param depth 0 for the peer's own certificate. As in Go, its key usage is not checked, only the extended one. */
-function isFit(certificate: X509Certificate, depth: number, isTrusted: boolean, role: Role): boolean {
+function isFit(certificate: X509Certificate, depth: number, isTrusted: boolean, role: TlsRole): boolean {
   const { tbsCertificate, signatureAlgorithm } = parseCertificate(String(certificate));
   const { extensions = [] } = tbsCertificate;
   const usages = usagesOf(certificate) ?? [anyExtendedKeyUsage];

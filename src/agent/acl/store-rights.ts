@@ -3,11 +3,11 @@
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import { ChangeSignal } from "../../rpc/change-signal.ts";
 import type { Server } from "../../server/server.ts";
-import type { Read } from "../../state/reads/results.ts";
+import type { StoreRead } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { aclTokenTopic } from "../../state/tables/acl-tokens.ts";
 import { FEDERATION_TOPIC } from "../../state/tables/federation.ts";
-import type { AclGrants, AclLink, AclToken } from "../../types/acl.ts";
+import type { AclGrants, AclLink, StoredToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { SecretCache } from "./secret-cache.ts";
 import { type ResolvedToken, TOKEN_BYTES, type TokenRights } from "./token-rights.ts";
@@ -159,8 +159,8 @@ export class StoreRights {
  * Collects what decides a token's rights, and nothing else.
  * @param topics receives the topics of all linked records. Missing ones count too, as replication may still bring them.
  */
-export function resolvedToken(state: StateStore, token: AclToken, topics: string[] = []): ResolvedToken {
-  const linked = <T>(links: readonly AclLink[], find: (id: string) => Read<T | null>): T[] =>
+export function resolvedToken(state: StateStore, token: StoredToken, topics: string[] = []): ResolvedToken {
+  const linked = <T>(links: readonly AclLink[], find: (id: string) => StoreRead<T | null>): T[] =>
     [...new Set(links.map(({ ID }) => ID))].flatMap((id) => {
       const read = find(id);
       topics.push(...read.topics);

@@ -47,7 +47,7 @@ export const authorize: AgentAction<readonly Need[], void> = {
 };
 
 /** The same as a `Listing`, for rows that are keyed by ID. */
-export interface Keyed<T> {
+export interface KeyedListing<T> {
   readonly byId: UserMap<T>;
   readonly isFiltered?: boolean;
 }
@@ -55,7 +55,7 @@ export interface Keyed<T> {
 /** Builds the `visible` of an action that returns keyed rows. */
 export function visibleById<T>(
   isVisible: (row: T, rights: Rights) => boolean,
-): (keyed: Keyed<T>, rights: Rights) => Keyed<T> {
+): (keyed: KeyedListing<T>, rights: Rights) => KeyedListing<T> {
   return (keyed, rights) => {
     const all = Object.entries(keyed.byId);
     const shown = keep(all, ([, row]) => isVisible(row, rights));

@@ -1,13 +1,13 @@
 // Actions on the agent's own checks: https://developer.hashicorp.com/consul/api-docs/agent/check
 import { type Need, toWrite } from "../../acl/rights.ts";
-import type { CheckDefinition } from "../../config/definitions/check-definition.ts";
+import type { ParsedCheck } from "../../config/definitions/check-definition.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { userMap } from "../../util/user-map.ts";
 import type { Agent } from "../agent.ts";
 import { agentChecks } from "../local/local-api-replies.ts";
-import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
+import { type AgentAction, type KeyedListing, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { requireNotes } from "./check-notes.ts";
 import { checkIdNeeds, tokenToStore } from "./registration-permissions.ts";
 import { localServiceNeeds } from "./services.ts";
@@ -22,7 +22,7 @@ function writesCheck(id: string, { local }: Agent): Need[] {
 }
 
 /** Lists the agent's checks. */
-export const localCheckList: AgentAction<null, Keyed<ShownCheck>> = {
+export const localCheckList: AgentAction<null, KeyedListing<ShownCheck>> = {
   ...LOCAL_READ,
   name: "agent.checks",
   load: loadLocal,
@@ -33,7 +33,7 @@ export const localCheckList: AgentAction<null, Keyed<ShownCheck>> = {
 };
 
 /** Registers a check. */
-export const localCheckRegister: AgentAction<CheckDefinition, void> = {
+export const localCheckRegister: AgentAction<ParsedCheck, void> = {
   ...LOCAL_WRITE,
   name: "agent.check-register",
   load: loadLocal,

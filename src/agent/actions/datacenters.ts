@@ -3,14 +3,14 @@ import { noToken } from "../../endpoint/endpoint.ts";
 import { raftConfiguration } from "../../endpoint/operator.ts";
 import { newRequest, READ_STALE } from "../../rpc/request.ts";
 import { andThen } from "../../util/and-then.ts";
-import type { DatacenterCoordinates } from "../wan/wan.ts";
+import type { WanCoordinates } from "../wan/wan.ts";
 import { type AgentAction, LOCAL_READ } from "./action.ts";
 
 /** The datacenters that a server knows. */
 export interface DatacenterList {
   /** The server's own datacenter, then the others, nearest first. */
   readonly names: readonly string[];
-  readonly coordinates: readonly DatacenterCoordinates[];
+  readonly coordinates: readonly WanCoordinates[];
 }
 
 /** The addresses of a Raft group, as `ip:port`. The leader's is empty while none is known. */

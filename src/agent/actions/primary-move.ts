@@ -19,7 +19,7 @@ import type { ConfigEntry, Primary } from "../../types/records.ts";
 import { datacenterList } from "./datacenters.ts";
 
 /** The status of one datacenter when the plan was made. */
-export interface SeenDatacenter {
+export interface PlannedDatacenter {
   name: string;
   status: FederationStatus | null;
   /** Why it could not be reached. */
@@ -31,7 +31,7 @@ export interface PrimaryPlan {
   to: string;
   /** The newest primary record that any datacenter reported. */
   primary: Primary;
-  seen: SeenDatacenter[];
+  seen: PlannedDatacenter[];
   /** How many configuration entries differ between the primary and the target. Null if that is unknown. */
   behind: number | null;
   /** Objections that a forced move overrides. */
@@ -64,7 +64,7 @@ const TAKEN_MS = 15_000;
 const POLL_MS = 100;
 
 /** Asks every known datacenter which one it regards as the primary. */
-export async function seenDatacenters({ route, token }: PrimaryMoveAgent): Promise<SeenDatacenter[]> {
+export async function seenDatacenters({ route, token }: PrimaryMoveAgent): Promise<PlannedDatacenter[]> {
   const { names } = await route.act(newRequest(datacenterList, null, askedBy(token)));
   return Promise.all(
     names.map(async (name) => {
@@ -83,7 +83,7 @@ export async function seenDatacenters({ route, token }: PrimaryMoveAgent): Promi
 }
 
 /** The newest primary record in the federation of this agent's datacenter. */
-export function newestPrimary(seen: readonly SeenDatacenter[]): Primary {
+export function newestPrimary(seen: readonly PlannedDatacenter[]): Primary {
   const own = seen[0]?.status;
   if (own === null || own === undefined) throw new OperationalError("no-leader", seen[0]?.error || "No cluster leader");
   let newest = own.primary;

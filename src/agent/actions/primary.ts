@@ -10,7 +10,7 @@ import {
   planPrimaryMove,
   type PrimaryMoved,
   type PrimaryPlan,
-  type SeenDatacenter,
+  type PlannedDatacenter,
   seenDatacenters,
 } from "./primary-move.ts";
 
@@ -22,7 +22,7 @@ const mover = ({ route, timers, platform }: Agent, { token }: Origin): PrimaryMo
 });
 
 /** Asks every datacenter which one it regards as the primary. */
-export const primarySurvey: AgentAction<null, SeenDatacenter[]> = {
+export const primarySurvey: AgentAction<null, PlannedDatacenter[]> = {
   ...LOCAL_READ,
   name: "primary.survey",
   needs: () => [toRead("operator")],

@@ -12,7 +12,7 @@ import {
   serviceHealth,
   serviceHealthByName,
 } from "../local/local-api-replies.ts";
-import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
+import { type AgentAction, type KeyedListing, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { requireOwnId } from "./check-notes.ts";
 import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-permissions.ts";
 import { readLocalService } from "./service-read.ts";
@@ -29,7 +29,7 @@ export function localServiceNeeds({ local }: Agent, id: string, access: Access):
 }
 
 /** Lists the agent's services. */
-export const localServiceList: AgentAction<null, Keyed<ShownService>> = {
+export const localServiceList: AgentAction<null, KeyedListing<ShownService>> = {
   ...LOCAL_READ,
   name: "agent.services",
   load: loadLocal,

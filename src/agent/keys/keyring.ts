@@ -15,7 +15,7 @@ import { keyringInAllPools, keyringInLanPool } from "./keyring-calls.ts";
 import { KeyringPool, type KeyringPoolOptions, type KeyringQuestion, type KeyringReport } from "./keyring-pool.ts";
 
 /** The dependencies of `Keyring`. */
-export interface KeyringOptions {
+export interface KeyringDependencies {
   readonly config: Pick<AgentConfig, "datacenter" | "encryptVerifyIncoming" | "encryptVerifyOutgoing">;
   readonly encryption: Encryption;
   readonly platform: KeyringPoolOptions["platform"];
@@ -29,11 +29,11 @@ export interface KeyringOptions {
 
 /** The keyring operations of one agent. */
 export class Keyring {
-  readonly #options: KeyringOptions;
+  readonly #options: KeyringDependencies;
   readonly #lan: KeyringPool;
   readonly #wan: KeyringPool | null;
 
-  constructor(options: KeyringOptions) {
+  constructor(options: KeyringDependencies) {
     this.#options = options;
     const { config, lan, wan, encryption, platform, timers, random } = options;
     const shared = { encryption, platform, timers, random };

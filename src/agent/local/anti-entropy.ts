@@ -12,7 +12,7 @@ import type { HealthCheck } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import {
-  type CatalogNode,
+  type SyncedNode,
   compare,
   type NodeIdentity,
   pendingKeys,
@@ -29,7 +29,7 @@ import { type SyncEffect, type SyncInput, SyncSchedule } from "./sync-schedule.t
 /** Access to the servers' catalog. Every method may throw an OperationalError, and must finish or time out. */
 export interface CatalogClient {
   /** Returns the node and its services, or null if the node is not in the catalog. */
-  nodeServices(node: string): Promise<CatalogNode | null>;
+  nodeServices(node: string): Promise<SyncedNode | null>;
   nodeChecks(node: string): Promise<HealthCheck[]>;
   /** @param token the ACL token to use; "" is anonymous. */
   register(request: CatalogRegister, token: string): Promise<void>;

@@ -11,7 +11,7 @@ import { isObject } from "../../util/is-object.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { spareHolders } from "./instance-health.ts";
 import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
-import type { Removal, TokenHolder } from "./pending-removals.ts";
+import type { Removal, RemovalToken } from "./pending-removals.ts";
 
 const serverServiceId = "consul";
 const serfHealthId = "serfHealth";
@@ -19,7 +19,7 @@ const serfHealthId = "serfHealth";
 const reservedPrefix = "consul-";
 
 /** A node and its services in the catalog. */
-export interface CatalogNode {
+export interface SyncedNode {
   node: Node;
   services: NodeService[];
 }
@@ -74,7 +74,7 @@ export type LocalView = Pick<
 export function compare(
   local: LocalView,
   identity: NodeIdentity,
-  catalog: CatalogNode | null,
+  catalog: SyncedNode | null,
   catalogChecks: readonly HealthCheck[],
 ): Comparison {
   const found: Comparison = {
@@ -268,7 +268,7 @@ export function tokenFor(record: { token: string; source: string }, tokens: Sync
   return record.source === "local" && tokens.configFile !== "" ? tokens.configFile : tokens.default;
 }
 
-function spareTokens(first: string, holders: readonly TokenHolder[], tokens: SyncTokens): string[] {
+function spareTokens(first: string, holders: readonly RemovalToken[], tokens: SyncTokens): string[] {
   return [...new Set(holders.map((each) => tokenFor(each, tokens)))].filter((token) => token !== first);
 }
 

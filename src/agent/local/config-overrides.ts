@@ -6,12 +6,12 @@ import type { StoredTable, TableStorage } from "../../platform.ts";
 import { hex, text, utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { LocalChange, LocalState } from "./local-state.ts";
-import type { CheckRegistration, ServiceRegistration } from "./registration.ts";
+import type { LocalCheckRegistration, LocalServiceRegistration } from "./registration.ts";
 
 /** The registrations that a configuration asks for. */
 export interface Configured {
-  readonly services: readonly ServiceRegistration[];
-  readonly checks: readonly (CheckRegistration & { token: string })[];
+  readonly services: readonly LocalServiceRegistration[];
+  readonly checks: readonly (LocalCheckRegistration & { token: string })[];
 }
 
 /** Replacements are not listed, because they are persisted like any registration. */
@@ -48,7 +48,7 @@ export class ConfigOverrides {
   /** Leaves out what was removed, and the checks that were replaced. A replaced service may still have its checks. */
   remaining({ services, checks }: Configured, replacedChecks: ReadonlySet<string>): Configured {
     const row = this.#row;
-    const stays = ({ id, serviceId }: CheckRegistration): boolean =>
+    const stays = ({ id, serviceId }: LocalCheckRegistration): boolean =>
       !replacedChecks.has(id) && !row.checks.includes(id) && !row.services.includes(serviceId);
     return {
       services: services

@@ -1,6 +1,6 @@
 // What keeps an instance's health right when the servers refuse the token that registered it. Pure.
 import type { LocalCheck, LocalService } from "./local-records.ts";
-import type { TokenHolder } from "./pending-removals.ts";
+import type { RemovalToken } from "./pending-removals.ts";
 import { sidecarId } from "./registration.ts";
 
 interface Instances {
@@ -9,7 +9,7 @@ interface Instances {
 }
 
 /** The tokens of an instance: its own, and then those of its last heartbeats. A sidecar also has its app's. */
-export function tokensOfInstance(local: Instances, serviceId: string): TokenHolder[] {
+export function tokensOfInstance(local: Instances, serviceId: string): RemovalToken[] {
   const record = local.services.get(serviceId);
   if (record === undefined) return [];
   const ids = record.isSidecar ? [serviceId, serviceId.slice(0, -sidecarId("").length)] : [serviceId];
@@ -18,12 +18,12 @@ export function tokensOfInstance(local: Instances, serviceId: string): TokenHold
 }
 
 /** The tokens that may sync a service or a check if its own is refused. */
-export function spareHolders(local: Instances, record: LocalService | LocalCheck): TokenHolder[] {
+export function spareHolders(local: Instances, record: LocalService | LocalCheck): RemovalToken[] {
   if ("service" in record) return tokensOfInstance(local, record.service.ID);
   return record.check.ServiceID === "" ? heartbeatToken(record) : tokensOfInstance(local, record.check.ServiceID);
 }
 
-const heartbeatToken = ({ heartbeat }: LocalCheck): TokenHolder[] =>
+const heartbeatToken = ({ heartbeat }: LocalCheck): RemovalToken[] =>
   heartbeat === undefined ? [] : [{ token: heartbeat.token, source: "remote" }];
 
 /** The checks that a heartbeat's token may sync. */

@@ -2,7 +2,7 @@
 // agent has one object to start and stop.
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
-import type { CheckDefinition, ServiceDefinition } from "../../config/definitions/service-definition.ts";
+import type { ParsedCheck, ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { TableStorage } from "../../platform.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
@@ -24,15 +24,15 @@ import { LentTokens } from "./lent-tokens.ts";
 import { addedBytes, countsOf, type LocalSize } from "./local-size.ts";
 import { notLoaded, OnDemand, type OnDemandOptions } from "./on-demand.ts";
 import { type LocalService, LocalState } from "./local-state.ts";
-import { type Subject, undoable } from "./rollback-registration.ts";
+import { type RegistrationScope, undoable } from "./rollback-registration.ts";
 import { byCaller } from "./pending-removals.ts";
 import { LocalPersistence } from "./persistence.ts";
 import {
   checkRegistration,
-  type CheckRegistration,
+  type LocalCheckRegistration,
   serviceRegistration,
-  type ServiceRegistration,
-  type Source,
+  type LocalServiceRegistration,
+  type DefinitionSource,
 } from "./registration.ts";
 import { sidecarDefinition, SidecarPorts } from "./sidecar.ts";
 import { replaceStoredTokens } from "./stored-tokens.ts";
@@ -329,9 +329,9 @@ export class LocalAgent {
   /** Returns a registration for each service, followed by one for its sidecar, if any. */
   #registrations(
     definitions: readonly ServiceDefinition[],
-    source: Source,
+    source: DefinitionSource,
     replaceExistingChecks = false,
-  ): ServiceRegistration[] {
+  ): LocalServiceRegistration[] {
     const ports = new SidecarPorts(this.#state, this.#config.ports);
     for (const { id, port } of definitions) ports.reserve(id, port);
     return definitions.flatMap((given) => {
@@ -344,7 +344,7 @@ export class LocalAgent {
   }
 
   /** Registers a check from the API, with the same guarantees as `registerService`. */
-  registerCheck(definition: CheckDefinition): Promise<void> {
+  registerCheck(definition: ParsedCheck): Promise<void> {
     const registration = checkRegistration(definition);
     const subject = { serviceIds: [], checkIds: [registration.id] };
     return this.#durably(subject, () => {
@@ -420,7 +420,7 @@ export class LocalAgent {
     await this.settled();
   }
 
-  async #durably(subject: Subject, change: () => void): Promise<void> {
+  async #durably(subject: RegistrationScope, change: () => void): Promise<void> {
     const undo = undoable(this.state, subject, change);
     try {
       await this.settled();
@@ -462,7 +462,7 @@ export class LocalAgent {
    * Validates new registrations only. A check that an earlier version accepted stays and keeps its status.
    * @throws OperationalError `invalid-request` for a check that this platform can never run.
    */
-  #allow(checks: readonly Pick<CheckRegistration, "name" | "spec">[]): void {
+  #allow(checks: readonly Pick<LocalCheckRegistration, "name" | "spec">[]): void {
     for (const { name, spec } of checks) {
       const refusal = this.#options.platform.checkRefusal?.(spec) ?? null;
       if (refusal !== null) throw new OperationalError("invalid-request", `check ${quote(name)}: ${refusal}`);

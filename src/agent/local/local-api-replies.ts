@@ -10,7 +10,7 @@ import { userMap } from "../../util/user-map.ts";
 import type { LocalState } from "./local-state.ts";
 
 /** A service in the agent API. Indexes and empty optional fields are omitted. */
-export interface AgentService {
+export interface AgentServiceReply {
   Kind?: string;
   ID: string;
   Service: string;
@@ -34,9 +34,9 @@ export interface AgentService {
 const proxyKinds = new Set(["connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway", "api-gateway"]);
 
 /** Converts a service to its agent API shape. */
-function agentService(service: NodeService, datacenter: string): AgentService {
+function agentService(service: NodeService, datacenter: string): AgentServiceReply {
   const { Kind, Ports, SocketPath, TaggedAddresses, Locality } = service;
-  const shown: AgentService = {
+  const shown: AgentServiceReply = {
     ...(Kind === "" ? null : { Kind }),
     ID: service.ID,
     Service: service.Service,
@@ -58,23 +58,26 @@ function agentService(service: NodeService, datacenter: string): AgentService {
 }
 
 /** Returns the service with its content hash (16 hex digits), which `?hash=` blocks on. */
-export function hashedAgentService(service: NodeService, datacenter: string): AgentService & { ContentHash: string } {
+export function hashedAgentService(
+  service: NodeService,
+  datacenter: string,
+): AgentServiceReply & { ContentHash: string } {
   const shown = agentService(service, datacenter);
   const hash = hex(sha256(utf8(stringifyJson(shown))).subarray(0, 8));
   return { ...shown, ContentHash: hash };
 }
 
 /** The last list of each agent, and the services that it shows. A change replaces a service's object. */
-const lastLists = new WeakMap<LocalState, { services: readonly NodeService[]; shown: UserMap<AgentService> }>();
+const lastLists = new WeakMap<LocalState, { services: readonly NodeService[]; shown: UserMap<AgentServiceReply> }>();
 
 /** `/v1/agent/services`: keyed by id, sorted like Go's JSON maps. It is the same object until a service changes. */
-export function agentServices(local: LocalState, datacenter: string): UserMap<AgentService> {
+export function agentServices(local: LocalState, datacenter: string): UserMap<AgentServiceReply> {
   const services: NodeService[] = [];
   for (const { service } of local.services.values()) services.push(service);
   const last = lastLists.get(local);
   if (last?.services.length === services.length && last.services.every((service, at) => service === services[at]))
     return last.shown;
-  const shown = userMap<AgentService>();
+  const shown = userMap<AgentServiceReply>();
   for (const id of [...local.services.keys()].sort()) {
     const record = local.services.get(id);
     if (record !== undefined) shown[id] = agentService(record.service, datacenter);
@@ -112,14 +115,14 @@ export type AgentHealthCheck = Pick<
 > & { ServiceTags: string[] | null };
 
 /** A service with the aggregated status of its own checks and the node's. */
-export interface ServiceHealth {
+export interface LocalServiceHealth {
   AggregatedStatus: AggregateStatus;
   Checks: AgentHealthCheck[];
-  Service: AgentService;
+  Service: AgentServiceReply;
 }
 
 /** The health of one local service: its own checks and the node's. Null when there is no such service. */
-export function serviceHealth(local: LocalState, serviceId: string, datacenter: string): ServiceHealth | null {
+export function serviceHealth(local: LocalState, serviceId: string, datacenter: string): LocalServiceHealth | null {
   const record = local.services.get(serviceId);
   if (record === undefined) return null;
   // They are sorted, because the order of registration does not survive a restart or a Worker's sleep.
@@ -134,7 +137,7 @@ export function healthOf(
   service: Parameters<typeof agentService>[0],
   checks: readonly HealthCheck[],
   datacenter: string,
-): ServiceHealth {
+): LocalServiceHealth {
   return {
     AggregatedStatus: aggregateStatus(checks),
     Checks: checks.map(agentHealthCheck),
@@ -143,10 +146,10 @@ export function healthOf(
 }
 
 /** Returns the health of every local instance of the named service, sorted by id. */
-export function serviceHealthByName(local: LocalState, name: string, datacenter: string): ServiceHealth[] {
+export function serviceHealthByName(local: LocalState, name: string, datacenter: string): LocalServiceHealth[] {
   const ids: string[] = [];
   for (const [id, { service }] of local.services) if (service.Service === name) ids.push(id);
-  return ids.sort().map((id) => serviceHealth(local, id, datacenter) as ServiceHealth);
+  return ids.sort().map((id) => serviceHealth(local, id, datacenter) as LocalServiceHealth);
 }
 
 /** Maps a status to its HTTP code: 200 passing, 429 warning, 503 critical and maintenance. */
@@ -155,7 +158,7 @@ export function healthStatusCode(status: AggregateStatus): number {
 }
 
 /** Returns the worst status among one or more instances. */
-export function worstHealth(healths: readonly ServiceHealth[]): AggregateStatus {
+export function worstHealth(healths: readonly LocalServiceHealth[]): AggregateStatus {
   let worst: AggregateStatus = "passing";
   for (const { AggregatedStatus } of healths) {
     if (healthStatusCode(AggregatedStatus) > healthStatusCode(worst)) worst = AggregatedStatus;

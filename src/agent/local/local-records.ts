@@ -1,14 +1,14 @@
 // The records of the agent's own services and checks, and their changes.
 import type { CheckSpec } from "../../check/spec.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
-import type { Source } from "./registration.ts";
+import type { DefinitionSource } from "./registration.ts";
 
 /** A service of this agent. */
 export interface LocalService {
   readonly service: NodeService;
   /** The ACL token it is registered with; "" means the agent's. */
   token: string;
-  readonly source: Source;
+  readonly source: DefinitionSource;
   /** Registered as another service's sidecar, and removed with that service. */
   readonly isSidecar: boolean;
   /** False while the catalog may differ. */
@@ -25,7 +25,7 @@ export interface LocalCheck {
   /** The spec as it was registered. */
   readonly declared: CheckSpec | null;
   token: string;
-  readonly source: Source;
+  readonly source: DefinitionSource;
   inSync: boolean;
   /** True while an output change waits for `check_update_interval` before it is synced. */
   deferred: boolean;

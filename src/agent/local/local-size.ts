@@ -2,7 +2,7 @@
 import type { CheckSpec } from "../../check/spec.ts";
 import { heapBytes } from "../../util/memory-budget.ts";
 import type { LocalChange, LocalState } from "./local-state.ts";
-import type { CheckRegistration, ServiceRegistration } from "./registration.ts";
+import type { LocalCheckRegistration, LocalServiceRegistration } from "./registration.ts";
 
 /** What the maps, the scheduler and persistence keep for each record. */
 const SERVICE_BYTES = 100;
@@ -37,12 +37,12 @@ export function countsOf({ services, checks }: LocalState): Omit<LocalSize, "byt
 /** What these registrations add to the agent and to the catalog together. */
 export function addedBytes(
   local: LocalState,
-  services: readonly ServiceRegistration[],
-  checks: readonly CheckRegistration[],
+  services: readonly LocalServiceRegistration[],
+  checks: readonly LocalCheckRegistration[],
 ): number {
   const inCatalog = (name: string, notes: string, tags: unknown): number =>
     CHECK_ROW_BYTES + heapBytes(name) + heapBytes(notes) + heapBytes(tags);
-  const ofCheck = ({ id, name, notes, spec }: CheckRegistration, tags: unknown): number => {
+  const ofCheck = ({ id, name, notes, spec }: LocalCheckRegistration, tags: unknown): number => {
     const old = local.checks.get(id);
     const bytes = checkBytes(name, notes, spec) + inCatalog(name, notes, tags);
     if (old === undefined) return bytes;

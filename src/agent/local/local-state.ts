@@ -11,13 +11,13 @@ import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus, HealthCheck, NodeService } from "../../types/records.ts";
 import { tokensOfInstance } from "./instance-health.ts";
 import type { LocalChange, LocalCheck, LocalService } from "./local-records.ts";
-import { byCaller, PendingRemovals, type TokenHolder } from "./pending-removals.ts";
+import { byCaller, PendingRemovals, type RemovalToken } from "./pending-removals.ts";
 import {
-  type CheckRegistration,
+  type LocalCheckRegistration,
   completeService,
   emptyCheck,
-  type ServiceRegistration,
-  type Source,
+  type LocalServiceRegistration,
+  type DefinitionSource,
   sidecarId,
 } from "./registration.ts";
 
@@ -125,7 +125,7 @@ export class LocalState {
    * @param persist false if the registration is already on disk.
    * @throws OperationalError, without changing anything.
    */
-  addService(registration: ServiceRegistration, persist: boolean = registration.source === "remote"): void {
+  addService(registration: LocalServiceRegistration, persist: boolean = registration.source === "remote"): void {
     const { token, source } = registration;
     const service = completeService(registration.service, this.nodeName);
     const checks = registration.checks.map((check) => this.#checkRecord(check, service, token, source));
@@ -172,9 +172,9 @@ export class LocalState {
    * @throws OperationalError `not-found` if its service does not exist; `refused` if scripts are not allowed.
    */
   addCheck(
-    registration: CheckRegistration,
+    registration: LocalCheckRegistration,
     token: string,
-    source: Source,
+    source: DefinitionSource,
     persist: boolean = source === "remote",
   ): void {
     const { serviceId } = registration;
@@ -256,7 +256,7 @@ export class LocalState {
    * Restores a maintenance check after a restart.
    * @throws OperationalError `not-found` if its service no longer exists.
    */
-  restoreMaintenance(check: Pick<CheckRegistration, "id" | "name" | "notes" | "serviceId">, token: string): void {
+  restoreMaintenance(check: Pick<LocalCheckRegistration, "id" | "name" | "notes" | "serviceId">, token: string): void {
     const service = check.serviceId === "" ? null : this.#serviceOf(check.serviceId);
     this.#setMaintenance(check.id, check.name, check.notes, service, token, false);
   }
@@ -267,8 +267,8 @@ export class LocalState {
    * @throws OperationalError for an invalid definition, without changing anything.
    */
   setConfigured(
-    services: readonly ServiceRegistration[],
-    checks: readonly (CheckRegistration & { token: string })[],
+    services: readonly LocalServiceRegistration[],
+    checks: readonly (LocalCheckRegistration & { token: string })[],
   ): void {
     const serviceIds = new Set(services.map(({ service }) => service.ID || service.Service));
     const allChecks = [...checks, ...services.flatMap((service) => service.checks)];
@@ -324,10 +324,10 @@ export class LocalState {
 
   /** Validates a check and builds its record, without storing it. */
   #checkRecord(
-    registration: CheckRegistration,
+    registration: LocalCheckRegistration,
     service: NodeService | null,
     token: string,
-    source: Source,
+    source: DefinitionSource,
   ): LocalCheck {
     const { id } = registration;
     if (id === "") throw new OperationalError("refused", "CheckID missing");
@@ -364,7 +364,7 @@ export class LocalState {
   }
 
   /** @throws OperationalError `refused` for a script or Docker check that is not allowed. */
-  #allow(spec: CheckSpec, source: Source): void {
+  #allow(spec: CheckSpec, source: DefinitionSource): void {
     if (spec.kind !== "script" && spec.kind !== "docker") return;
     const { local, remote } = this.#options.scriptChecks ?? { local: false, remote: false };
     if (source === "local" && !local && !remote) {
@@ -421,7 +421,7 @@ export class LocalState {
   }
 
   /** @param by null if deregistering the service will remove the check from the catalog. */
-  #removeCheck(id: string, persist: boolean, by: readonly TokenHolder[] | null): void {
+  #removeCheck(id: string, persist: boolean, by: readonly RemovalToken[] | null): void {
     const record = this.checks.get(id);
     if (record === undefined) return;
     const serviceId = record.check.ServiceID;

@@ -1,10 +1,10 @@
 // The services or checks that the agent no longer has, and that the catalog still must lose.
-import type { Source } from "./registration.ts";
+import type { DefinitionSource } from "./registration.ts";
 
 /** A token, or "" for the agent's fallback for that source. */
-export interface TokenHolder {
+export interface RemovalToken {
   readonly token: string;
-  readonly source: Source;
+  readonly source: DefinitionSource;
 }
 
 /** One removal from the catalog. */
@@ -12,7 +12,7 @@ export interface Removal {
   /** Of a service. They go with it. */
   readonly checkIds: readonly string[];
   /** The tokens to try if the servers refuse the agent token. They serve this removal alone. */
-  readonly by: readonly TokenHolder[];
+  readonly by: readonly RemovalToken[];
 }
 
 /** Removals by ID. */
@@ -38,4 +38,4 @@ export class PendingRemovals extends Map<string, Removal> {
 }
 
 /** The token of a request, as the only one of a removal. */
-export const byCaller = (token: string): TokenHolder[] => [{ token, source: "remote" }];
+export const byCaller = (token: string): RemovalToken[] => [{ token, source: "remote" }];

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/api-docs/agent/service
 import { checkSpec } from "../../check/spec-from-definition.ts";
 import type { CheckSpec } from "../../check/spec.ts";
-import type { CheckDefinition } from "../../config/definitions/check-definition.ts";
+import type { ParsedCheck } from "../../config/definitions/check-definition.ts";
 import { proxyRecord } from "../../config/definitions/proxy-definition.ts";
 import { type ServiceDefinition, serviceChecks } from "../../config/definitions/service-definition.ts";
 import type { CheckStatus, HealthCheck, NodeService, ServiceAddress, UserMap } from "../../types/records.ts";
@@ -10,10 +10,10 @@ import { parseIp } from "../../util/ip-address.ts";
 import { toUserMap, userMap } from "../../util/user-map.ts";
 
 /** Where a definition came from: a configuration file (`local`) or the API (`remote`). */
-export type Source = "local" | "remote";
+export type DefinitionSource = "local" | "remote";
 
 /** A check to register, with its id and name resolved. */
-export interface CheckRegistration {
+export interface LocalCheckRegistration {
   id: string;
   name: string;
   notes: string;
@@ -28,11 +28,11 @@ export interface CheckRegistration {
 }
 
 /** A service to register, with its checks. */
-export interface ServiceRegistration {
+export interface LocalServiceRegistration {
   service: NodeService;
-  checks: readonly CheckRegistration[];
+  checks: readonly LocalCheckRegistration[];
   token: string;
-  source: Source;
+  source: DefinitionSource;
   /** Removes the service's checks that are not among `checks`. */
   replaceExistingChecks: boolean;
   /** Registered as another service's sidecar, and removed with that service. */
@@ -42,10 +42,10 @@ export interface ServiceRegistration {
 /** Converts a service definition into a registration. `token` is used if the definition has none. */
 export function serviceRegistration(
   definition: ServiceDefinition,
-  source: Source,
+  source: DefinitionSource,
   token = "",
   replaceExistingChecks = false,
-): ServiceRegistration {
+): LocalServiceRegistration {
   const { ports, locality, connect } = definition;
   const Connect = userMap<unknown>();
   if (connect !== null && connect.native) Connect["Native"] = true;
@@ -83,7 +83,7 @@ export function serviceRegistration(
 }
 
 /** Converts a standalone check definition, for the node or for a service, into a registration. */
-export function checkRegistration(definition: CheckDefinition): CheckRegistration {
+export function checkRegistration(definition: ParsedCheck): LocalCheckRegistration {
   const { id, name, notes, serviceId, status } = definition;
   return {
     id: id === "" ? name : id,

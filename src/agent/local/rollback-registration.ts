@@ -3,13 +3,13 @@
 import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
 
 /** The services and checks that a registration will change. */
-export interface Subject {
+export interface RegistrationScope {
   serviceIds: readonly string[];
   checkIds: readonly string[];
 }
 
 /** Applies `change` and returns a function that undoes it, skipping records that were replaced since. */
-export function undoable(local: LocalState, subject: Subject, change: () => void): () => void {
+export function undoable(local: LocalState, subject: RegistrationScope, change: () => void): () => void {
   const checkIds = new Set(subject.checkIds);
   for (const id of subject.serviceIds) for (const { check } of local.checksOf(id)) checkIds.add(check.CheckID);
   const services = new Map(subject.serviceIds.map((id) => [id, local.services.get(id)]));

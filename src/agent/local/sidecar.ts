@@ -2,7 +2,7 @@
 // removed with its service.
 // https://developer.hashicorp.com/consul/docs/reference/proxy/sidecar
 import {
-  type CheckDefinition,
+  type ParsedCheck,
   decodeCheckDefinition,
   type ServiceDefinition,
 } from "../../config/definitions/service-definition.ts";
@@ -100,7 +100,7 @@ function proxyOf(given: ProxyDefinition, service: ServiceDefinition): ProxyDefin
 }
 
 /** Returns a TCP check of the sidecar's port and an alias check of its service. */
-function defaultChecks(serviceId: string, address: string, port: number): CheckDefinition[] {
+function defaultChecks(serviceId: string, address: string, port: number): ParsedCheck[] {
   const listening = { Name: "Connect Sidecar Listening", TCP: joinHostPort(address, port), Interval: "10s" };
   const aliasing = { Name: `Connect Sidecar Aliasing ${serviceId}`, AliasService: serviceId };
   // Leave the ids empty, so that they are numbered like a service's other checks.

@@ -6,14 +6,14 @@
 import { decodeRequest, encodeAnswer } from "../../codec/gossip-message.ts";
 import { Gossip } from "../../gossip/gossip.ts";
 import type {
-  Coordinate,
+  GossipCoordinate,
   GossipAnswer,
   GossipEffect,
   GossipInput,
   MemberEventKind,
   MemberStatus,
   MemberView,
-  RejectReason,
+  GossipRejectReason,
   Tags,
 } from "../../gossip/types.ts";
 import { MachineHost } from "../../host/machine-host.ts";
@@ -33,7 +33,7 @@ import { gossipStatistics, poolInstruments, type PoolInstruments } from "./gossi
 import type { PoolSettings } from "./gossip-settings.ts";
 import { JoinAddresses } from "./join-addresses.ts";
 import { plainIp, splitHostPort } from "./member-address.ts";
-import { Joiner, type JoinResult } from "./retry-join.ts";
+import { RetryJoiner, type JoinResult } from "./retry-join.ts";
 import { type PoolMemory, SAVED_MEMBERS, SavedMembers } from "./saved-members.ts";
 import { StateExchanges } from "./state-exchanges.ts";
 import { WanRejoin } from "./wan-rejoin.ts";
@@ -79,7 +79,7 @@ const OPEN_REQUESTS_MAX = 1024;
 interface Waiter {
   joined(result: Omit<JoinResult, "names">): void;
   done(): void;
-  rejected(reason: RejectReason): void;
+  rejected(reason: GossipRejectReason): void;
 }
 
 /** A LAN or WAN gossip pool. */
@@ -90,7 +90,7 @@ export class GossipPool {
   readonly #gossip: Gossip;
   readonly #host: MachineHost<GossipInput, GossipEffect>;
   readonly #log: Logger;
-  readonly #joiner: Joiner;
+  readonly #joiner: RetryJoiner;
   /** WAN pool only. LAN members find each other without it. */
   readonly #keeper: WanRejoin | null;
   readonly #snapshot: SavedMembers;
@@ -151,7 +151,7 @@ export class GossipPool {
       log: this.#log,
       instruments: this.#instruments,
     });
-    this.#joiner = new Joiner({
+    this.#joiner = new RetryJoiner({
       kind,
       timers,
       random: new Random(seed + 1),
@@ -327,12 +327,12 @@ export class GossipPool {
   }
 
   /** This agent's network coordinate; null if coordinates are disabled. */
-  get coordinate(): Coordinate | null {
+  get coordinate(): GossipCoordinate | null {
     return this.#gossip.coordinate;
   }
 
   /** Another member's coordinate, from its last reply to our probe. */
-  coordinateOf(name: string): Coordinate | null {
+  coordinateOf(name: string): GossipCoordinate | null {
     return this.#gossip.coordinateOf(name);
   }
 

@@ -2,8 +2,8 @@
 // members into the forms that the catalog, the API and other servers use.
 import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
-import type { MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
-import type { Member } from "../../server/leader/member-to-catalog.ts";
+import type { MemberStatus, MemberView, Tags, ProtocolVersions } from "../../gossip/types.ts";
+import type { PoolMember } from "../../server/leader/member-to-catalog.ts";
 import type { UserMap } from "../../types/records.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
@@ -22,7 +22,7 @@ export interface ServerTags {
 }
 
 /** The Serf protocol versions that this agent advertises. */
-export const MEMBER_VERSIONS: Versions = {
+export const MEMBER_VERSIONS: ProtocolVersions = {
   protocolMin: 1,
   protocolMax: 5,
   protocolCurrent: 2,
@@ -126,7 +126,7 @@ function readServer({ tags, address }: Pick<MemberView, "tags" | "address">): Se
 }
 
 /** Converts a member to its catalog form. */
-export function catalogMember({ name, address, tags, status, versions }: MemberView): Member {
+export function catalogMember({ name, address, tags, status, versions }: MemberView): PoolMember {
   const server = serverTags({ tags, address });
   return {
     name,
@@ -142,7 +142,7 @@ const hostOf = ({ tags, address }: Pick<MemberView, "tags" | "address">): string
   address === "" ? (tags[ADDRESS_TAG] ?? "") : splitHostPort(address).host;
 
 /** Builds the metadata of a server's `consul` service. */
-function serverMeta(tags: Tags, versions: Versions): UserMap {
+function serverMeta(tags: Tags, versions: ProtocolVersions): UserMap {
   const meta: [string, string][] = [
     ["non_voter", String(isReadReplica(tags))],
     ["raft_version", tags.raft_vsn ?? "0"],

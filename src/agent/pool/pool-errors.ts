@@ -1,9 +1,9 @@
 // API errors for requests that a pool rejects.
-import type { RejectReason } from "../../gossip/types.ts";
+import type { GossipRejectReason } from "../../gossip/types.ts";
 import { OperationalError } from "../../types/error.ts";
 
 /** Converts the gossip machine's reject reason into an error. */
-export function rejection(reason: RejectReason, limits: { userEventBytes: number }): OperationalError {
+export function rejection(reason: GossipRejectReason, limits: { userEventBytes: number }): OperationalError {
   switch (reason) {
     case "leaving":
       return new OperationalError("shutting-down", "the agent is leaving the pool, or has left it");

@@ -60,14 +60,14 @@ export function joinError(failures: readonly JoinFailure[]): OperationalError {
   return new OperationalError("refused", faultList(faults));
 }
 
-/** What a `Joiner` reads of a gossip pool. */
+/** What a `RetryJoiner` reads of a gossip pool. */
 export interface JoinedPool {
   readonly addresses: Pick<JoinAddresses, "resolve">;
   readonly status: Pick<Gossip, "tagged">;
   readonly exchanges: Pick<StateExchanges, "isBusy">;
 }
 
-/** Dependencies of `Joiner`. */
+/** Dependencies of `RetryJoiner`. */
 export interface JoinerOptions {
   readonly kind: PoolKind;
   readonly timers: Timers;
@@ -84,7 +84,7 @@ export interface JoinerOptions {
 }
 
 /** Retries joins until they succeed or `stop` is called. */
-export class Joiner {
+export class RetryJoiner {
   readonly #options: JoinerOptions;
   readonly #stop = new AbortController();
   #attempting: Promise<unknown> | null = null;

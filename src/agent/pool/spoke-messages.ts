@@ -1,7 +1,7 @@
 // The WebSocket messages between a spoke (spoke-pool.ts) and its hub (hub-pool.ts), sent as JSON in text frames. A
 // spoke cannot be called, so its hub represents it in the datacenter. Spokes also send a plain `ping`, which the
 // hub's platform answers with `pong` even during hibernation.
-import type { MemberEventKind, MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
+import type { MemberEventKind, MemberStatus, MemberView, Tags, ProtocolVersions } from "../../gossip/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import {
   bool,
@@ -27,7 +27,7 @@ export const PONG_TEXT = "pong";
 export interface SpokeRecord {
   readonly name: string;
   readonly tags: Tags;
-  readonly versions: Versions;
+  readonly versions: ProtocolVersions;
 }
 
 /** A message from a spoke. `ref` is echoed in `done`. */

@@ -23,7 +23,7 @@ import { PingedSocket } from "./pinged-socket.ts";
 import { hasOlderTags, olderMessage } from "./older-agents.ts";
 import { isServer } from "./member-tags.ts";
 import type { Logger } from "../telemetry/logger.ts";
-import { Joiner, type JoinResult } from "./retry-join.ts";
+import { RetryJoiner, type JoinResult } from "./retry-join.ts";
 import { EVENT_WORDS } from "./event-words.ts";
 import type { PoolListener, PoolOptions } from "./gossip-pool.ts";
 
@@ -59,7 +59,7 @@ export class SpokePool implements LanPool {
   readonly #options: SpokePoolOptions;
   readonly #log: Logger;
   readonly #random: Random;
-  readonly #joiner: Joiner;
+  readonly #joiner: RetryJoiner;
   readonly #members = new Map<string, MemberView>();
   readonly #waiters = new Map<number, Waiter>();
   #self: MemberView;
@@ -82,7 +82,7 @@ export class SpokePool implements LanPool {
     this.#log = logs.logger(`${module}.lan`);
     this.#random = new Random(seedOf(platform.random(4)));
     this.#self = { name, address: "", hub: null, tags, versions, status: "alive", incarnation: 0 };
-    this.#joiner = new Joiner({
+    this.#joiner = new RetryJoiner({
       kind: "lan",
       timers,
       random: this.#random,

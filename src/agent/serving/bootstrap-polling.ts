@@ -10,7 +10,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
-import type { Member } from "../../server/leader/member-to-catalog.ts";
+import type { PoolMember } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -48,7 +48,7 @@ export interface BootstrapDirectoryOptions {
   readonly client: PeerClient;
   readonly timers: Timers;
   /** This server, and the address on which it accepts calls. */
-  self(): Member;
+  self(): PoolMember;
   readonly address: string;
   /** The least number of servers in the first configuration. With 0, the other servers' values count. */
   readonly expect: number;

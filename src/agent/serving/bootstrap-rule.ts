@@ -11,7 +11,7 @@ export interface BootstrapPeer {
 }
 
 /** An empty server that could bootstrap a group. */
-export interface Candidate extends BootstrapPeer {
+export interface BootstrapCandidate extends BootstrapPeer {
   readonly address: string;
   /** Its `bootstrap_expect`; 0 if it has none. */
   readonly expect: number;
@@ -30,7 +30,7 @@ export interface Prospect {
   readonly ownId: string;
   readonly promisedPeers: readonly BootstrapPeer[];
   /** With this server, unless it is a read replica. */
-  readonly candidates: readonly Candidate[];
+  readonly candidates: readonly BootstrapCandidate[];
   /** The names of the servers that have a log. */
   readonly started: readonly string[];
   /** The addresses of live servers that did not answer. They may have a log. */
@@ -44,7 +44,7 @@ const list = (names: readonly string[]): string => names.toSorted().join(", ");
 const namesOf = (servers: readonly BootstrapPeer[]): string => list(servers.map(({ name }) => name));
 
 /** The largest set that is as large as each of its servers expects. Empty if none of them expects anything. */
-function enough(candidates: readonly Candidate[]): readonly Candidate[] {
+function enough(candidates: readonly BootstrapCandidate[]): readonly BootstrapCandidate[] {
   const content = candidates.filter(({ expect }) => expect <= candidates.length);
   if (content.length < candidates.length) return enough(content);
   return content.some(({ expect }) => expect > 1) ? content : [];
@@ -52,24 +52,28 @@ function enough(candidates: readonly Candidate[]): readonly Candidate[] {
 
 /** Leaves out the `-dev` servers unless they are needed or promised, since a promise waits for one that vanishes. */
 export function counted(
-  candidates: readonly Candidate[],
+  candidates: readonly BootstrapCandidate[],
   promisedPeers: readonly BootstrapPeer[],
-): readonly Candidate[] {
+): readonly BootstrapCandidate[] {
   const durable = candidates.filter(({ isDev }) => isDev !== true);
   const areNeeded = enough(durable).length === 0;
-  const isPromised = ({ id, name }: Candidate): boolean =>
+  const isPromised = ({ id, name }: BootstrapCandidate): boolean =>
     promisedPeers.some((each) => each.name === name) || candidates.some(({ promisedIds }) => promisedIds.includes(id));
   return candidates.filter((each) => each.isDev !== true || areNeeded || isPromised(each));
 }
 
 /** The smallest proposal. */
-export const agreedId = (peers: readonly Candidate[]): string => peers.map(({ proposal }) => proposal).sort()[0] ?? "";
+export const agreedId = (peers: readonly BootstrapCandidate[]): string =>
+  peers.map(({ proposal }) => proposal).sort()[0] ?? "";
 
 /**
  * The candidates that this server can call, and the given one cannot. That one makes no promise until it can, so a
  * promise that named it would be stuck.
  */
-function unreachedBy({ id, promisedIds, reached }: Candidate, { ownId, candidates }: Prospect): Candidate[] {
+function unreachedBy(
+  { id, promisedIds, reached }: BootstrapCandidate,
+  { ownId, candidates }: Prospect,
+): BootstrapCandidate[] {
   if (reached === undefined || promisedIds.length > 0) return [];
   const callable = [ownId, ...(candidates.find((each) => each.id === ownId)?.reached ?? [])];
   return candidates.filter((other) => other.id !== id && callable.includes(other.id) && !reached.includes(other.id));
@@ -87,13 +91,13 @@ export function nextPromise(prospect: Prospect): BootstrapPeer[] | null {
   return next.length === promisedPeers.length && next.every(({ id }) => has(promisedPeers, id)) ? null : next;
 }
 
-function agreeing({ promisedPeers, candidates }: Prospect): Candidate[] {
+function agreeing({ promisedPeers, candidates }: Prospect): BootstrapCandidate[] {
   const same = list(promisedPeers.map(({ id }) => id));
   return candidates.filter(({ id, promisedIds }) => has(promisedPeers, id) && list(promisedIds) === same);
 }
 
 /** Returns the servers of the promise, or null until they all agree. */
-export function agreedPeers(prospect: Prospect): Candidate[] | null {
+export function agreedPeers(prospect: Prospect): BootstrapCandidate[] | null {
   const { ownId, promisedPeers, started } = prospect;
   const agreed = agreeing(prospect);
   return started.length === 0 && has(agreed, ownId) && agreed.length === promisedPeers.length ? agreed : null;

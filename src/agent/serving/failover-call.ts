@@ -10,12 +10,12 @@ import type { Route } from "../../rpc/route.ts";
 import type { StateStore } from "../../state/store.ts";
 
 /** Runs a query in other datacenters. It never rejects: an unreachable datacenter counts as one without instances. */
-export type Failover = (args: FailoverArgs, token: TokenSecret) => Promise<FailoverResult>;
+export type QueryFailoverCall = (args: FailoverArgs, token: TokenSecret) => Promise<FailoverResult>;
 
 interface FailingOver {
   readonly datacenter: string;
   readonly route: Route;
-  readonly serverRole: { readonly failover: Failover; readonly server: { readonly state: StateStore } };
+  readonly serverRole: { readonly failover: QueryFailoverCall; readonly server: { readonly state: StateStore } };
 }
 
 /** Has a server run a query in other datacenters. Each of them filters its own answer for the token. */

@@ -13,7 +13,7 @@ import type { Route } from "../../rpc/route.ts";
 import type { InstanceHealth } from "../../state/reads/results.ts";
 import { andThen } from "../../util/and-then.ts";
 import type { Logger } from "../telemetry/logger.ts";
-import { type Failover, queryFailover } from "./failover-call.ts";
+import { type QueryFailoverCall, queryFailover } from "./failover-call.ts";
 
 /** How long to wait for a datacenter before also asking the next one. */
 const HEAD_START_MS = 500;
@@ -87,7 +87,7 @@ export interface FailoverOptions {
 }
 
 /** Builds the failover of one server. */
-export function failoverOf({ router, route, timers, logger }: FailoverOptions): Failover {
+export function failoverOf({ router, route, timers, logger }: FailoverOptions): QueryFailoverCall {
   return ({ query, connect, stale }, token) => {
     const own = router.datacenter;
     const order = failoverOrder(query.Service.Failover, own, router.datacenters());

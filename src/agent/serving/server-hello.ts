@@ -1,10 +1,10 @@
 // What servers tell each other when they poll (bootstrap-polling.ts).
 import { isConfiguration, NO_SERVERS } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
-import type { Member } from "../../server/leader/member-to-catalog.ts";
+import type { PoolMember } from "../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../state/deep-equal.ts";
 import { isUuid } from "../../util/bytes.ts";
-import { type Form, integer, list, map, nullable, optional, record, text } from "../../util/shape-check.ts";
+import { type Validator, integer, list, map, nullable, optional, record, text } from "../../util/shape-check.ts";
 import type { FormatRange } from "../../version.ts";
 
 /** The format versions that a server reports. */
@@ -19,7 +19,7 @@ export interface ReportedFormats extends FormatRange {
 
 /** A server's description of itself. */
 export interface Hello {
-  member: Member;
+  member: PoolMember;
   /** The `host:port` on which it accepts calls. */
   address: string;
   /** Its `bootstrap_expect`. Version 0.7.0 needs both fields. */
@@ -49,16 +49,16 @@ export interface Hello {
 export const unwrapped = (said: unknown): Hello =>
   ((said as { readReplica?: Hello } | null)?.readReplica ?? said) as Hello;
 /** True if the server has `read_replica`. */
-export const isReadReplica = ({ server }: Member): boolean => server?.meta["read_replica"] === "true";
+export const isReadReplica = ({ server }: PoolMember): boolean => server?.meta["read_replica"] === "true";
 
 const where =
-  (holds: (value: unknown) => boolean): Form<unknown> =>
+  (holds: (value: unknown) => boolean): Validator<unknown> =>
   (value) =>
     holds(value) ? null : "";
 const name = where((value) => typeof value === "string" && value !== "");
 
 const helloForm = record<Omit<Hello, "expect" | "isDev" | "hasHadLeader">>({
-  member: record<Member>({
+  member: record<PoolMember>({
     name,
     id: where((id) => typeof id === "string" && isUuid(id)),
     address: name,

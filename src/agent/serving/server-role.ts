@@ -7,7 +7,7 @@ import { pingOnce } from "../../rpc/ping.ts";
 import type { Upstream } from "../../rpc/route-dependencies.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
-import type { Member } from "../../server/leader/member-to-catalog.ts";
+import type { PoolMember } from "../../server/leader/member-to-catalog.ts";
 import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
@@ -24,12 +24,12 @@ import { CLUSTER_TAG } from "../pool/cluster-id.ts";
 import { serverWithId } from "../pool/known-servers.ts";
 import { catalogMember, DEV_BOOTSTRAPPED_TAG, isReadReplica, memberTags } from "../pool/member-tags.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
-import { LAST_ANSWERS_MS, type Role } from "../role.ts";
+import { LAST_ANSWERS_MS, type AgentRole } from "../role.ts";
 import type { Logger, Logs } from "../telemetry/logger.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { AgentTokens } from "../agent-tokens.ts";
 import { Wan } from "../wan/wan.ts";
-import type { Failover } from "./failover-call.ts";
+import type { QueryFailoverCall } from "./failover-call.ts";
 import { writeFirstAutopilot } from "./initial-autopilot-settings.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { devBootstrap, looksForGroup } from "./dev-bootstrap.ts";
@@ -66,12 +66,12 @@ export interface ServerRoleOptions {
 const NO_META: UserMap = Object.freeze(userMap<string>()) as UserMap;
 
 /** The server part of one agent. */
-export class ServerRole implements Role {
+export class ServerRole implements AgentRole {
   readonly server: Server;
   readonly wan: Wan;
   readonly forming: GroupForming;
   readonly downloads: SnapshotDownloads;
-  readonly failover: Failover;
+  readonly failover: QueryFailoverCall;
   /** Set by a feature. Restores a snapshot in another format, and says what was left out. Null if it is not one. */
   restoreForeign:
     | ((snapshot: Uint8Array, origin: Origin, options?: RestoreOptions) => Promise<Restored> | null)
@@ -236,7 +236,7 @@ export class ServerRole implements Role {
     // A failed member that is reaped is gone for good. Ignore the reaping of a member that had already left, because
     // its name may have been reused by now.
     if (event === "reap" && view.status !== "failed") return;
-    const member: Member = event === "reap" ? { ...catalogMember(view), status: "left" } : catalogMember(view);
+    const member: PoolMember = event === "reap" ? { ...catalogMember(view), status: "left" } : catalogMember(view);
     if (this.server.leading) this.#reconciler.reconcile(member);
     else if (member.id !== this.#agent.config.nodeId) this.forming.seek();
     if (member.server === null) return;

@@ -10,15 +10,15 @@ const IDLE_MS = 15 * 60_000;
 
 /** The series of one counter name. */
 export class BoundedFamily implements CounterFamily {
-  readonly #series = new Map<string, Series>();
-  readonly #overflow: Series;
+  readonly #series = new Map<string, MetricSeries>();
+  readonly #overflow: MetricSeries;
 
   constructor(name: string, help: string, labelNames: readonly string[]) {
     const labels = labelNames.map((label) => [label, OVERFLOW] as const);
     this.#overflow = { kind: "counter", name, help, labels, instrument: new Counter(), activeAtMs: 0 };
   }
 
-  get series(): Series[] {
+  get series(): MetricSeries[] {
     return [...this.#series.values(), this.#overflow];
   }
 
@@ -35,7 +35,7 @@ export class BoundedFamily implements CounterFamily {
     for (const [key, { activeAtMs }] of this.#series) if (nowMs - activeAtMs > IDLE_MS) this.#series.delete(key);
   }
 
-  #create(key: string, values: readonly string[], seriesMax: number): Series {
+  #create(key: string, values: readonly string[], seriesMax: number): MetricSeries {
     if (this.#series.size >= seriesMax) return this.#overflow;
     // Copy each value, because a slice of a string keeps the whole request in memory.
     const labels = this.#overflow.labels.map(([label], at) => [label, text(utf8(values[at] ?? ""))] as const);
@@ -46,7 +46,7 @@ export class BoundedFamily implements CounterFamily {
 }
 
 /** An instrument and its metadata. `name` excludes the prefix. */
-export interface Series {
+export interface MetricSeries {
   readonly kind: "counter" | "sample";
   readonly name: string;
   readonly help: string;

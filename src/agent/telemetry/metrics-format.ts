@@ -4,7 +4,7 @@ import type { UserMap } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
 import type { Figures, Labels, Sample } from "../../util/metric-instruments.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import type { Series } from "./label-limit.ts";
+import type { MetricSeries } from "./label-limit.ts";
 import type { GaugeReading, Interval, Metrics } from "./metrics.ts";
 
 /** The interval length, used to compute rates. */
@@ -45,7 +45,7 @@ export interface MetricsSummary {
 
 /** Summarises one interval for /v1/agent/metrics, sorted by name. */
 export function metricsSummary(metrics: Metrics, interval: Interval): MetricsSummary {
-  const of = (kind: Series["kind"]): SampleSummary[] =>
+  const of = (kind: MetricSeries["kind"]): SampleSummary[] =>
     interval.series
       .filter(({ series }) => series.kind === kind)
       .map(({ series, figures }) => sampleSummary(metrics.prefixed(series.name), figures, series.labels))

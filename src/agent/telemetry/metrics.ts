@@ -14,7 +14,7 @@ import {
   type Meter,
   Sample,
 } from "../../util/metric-instruments.ts";
-import { BoundedFamily, type Series } from "./label-limit.ts";
+import { BoundedFamily, type MetricSeries } from "./label-limit.ts";
 
 /** The length of an aggregation interval. */
 const INTERVAL_MS = 10_000;
@@ -29,7 +29,7 @@ export interface GaugeReading {
 
 /** A series with its aggregates for one interval. */
 export interface SeriesFigures {
-  readonly series: Series;
+  readonly series: MetricSeries;
   readonly figures: Figures;
 }
 
@@ -56,7 +56,7 @@ const NO_LABELS: Labels = [];
 /** Every metric of an agent. */
 export class Metrics implements Meter {
   readonly #options: MetricsOptions;
-  readonly #series = new Map<string, Series>();
+  readonly #series = new Map<string, MetricSeries>();
   readonly #families: BoundedFamily[] = [];
   readonly #polls: (() => void)[] = [];
   readonly #sources: GaugeSource[] = [];
@@ -120,7 +120,7 @@ export class Metrics implements Meter {
   }
 
   /** All counters and samples that pass the filter. */
-  get series(): Series[] {
+  get series(): MetricSeries[] {
     return this.#all.filter(({ name }) => this.#isAllowed(name));
   }
 
@@ -140,7 +140,7 @@ export class Metrics implements Meter {
   }
 
   /** The series whose totals are exported. A labelled series appears only after its first value. */
-  get exported(): Series[] {
+  get exported(): MetricSeries[] {
     return this.series.filter(
       (series) => (series.labels.length === 0 || series.instrument.totalCount > 0) && !this.#isExpired(series),
     );
@@ -158,7 +158,7 @@ export class Metrics implements Meter {
   }
 
   /** Reports whether `series` has been idle for longer than the Prometheus retention time. */
-  #isExpired({ labels, instrument, activeAtMs }: Series): boolean {
+  #isExpired({ labels, instrument, activeAtMs }: MetricSeries): boolean {
     const { prometheusRetentionMs } = this.#telemetry;
     // Unlabelled series never expire, like Consul's predefined metrics.
     if (prometheusRetentionMs <= 0 || labels.length === 0 || instrument.figures.count > 0) return false;
@@ -171,11 +171,11 @@ export class Metrics implements Meter {
     return () => this.#followers.delete(take);
   }
 
-  get #all(): Series[] {
+  get #all(): MetricSeries[] {
     return [...this.#series.values(), ...this.#families.flatMap(({ series }) => series)];
   }
 
-  #instrument(kind: Series["kind"], name: string, help: string, labels: Labels): Counter {
+  #instrument(kind: MetricSeries["kind"], name: string, help: string, labels: Labels): Counter {
     const key = JSON.stringify([name, labels]);
     const known = this.#series.get(key);
     if (known !== undefined) return known.instrument;

@@ -47,7 +47,7 @@ export interface WanOptions extends AgentBasics {
 }
 
 /** The coordinates of one datacenter's servers, as returned by /v1/coordinate/datacenters. */
-export interface DatacenterCoordinates {
+export interface WanCoordinates {
   readonly Datacenter: string;
   readonly AreaID: string;
   readonly Coordinates: readonly { readonly Node: string; readonly Segment: string; readonly Coord: Coordinate }[];
@@ -232,7 +232,7 @@ export class Wan {
   }
 
   /** Returns the server coordinates of each known datacenter, starting with this one. */
-  coordinates(): DatacenterCoordinates[] {
+  coordinates(): WanCoordinates[] {
     const { datacenter } = this.#options.config;
     const byDatacenter = new Map<string, { Node: string; Segment: string; Coord: Coordinate }[]>([[datacenter, []]]);
     for (const member of this.#pool?.members ?? []) {

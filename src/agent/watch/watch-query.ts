@@ -23,7 +23,7 @@ import type { AgentTokens } from "../agent-tokens.ts";
 declare type _Keys = KeyFields<{ ExpiresAtMs: "given to the handler as ExpiresAt" }>;
 
 /** The data sources for watches. */
-export interface WatchSource {
+export interface WatchDataSources {
   route: Route;
   tokens: AgentTokens;
   /** How long a blocking query waits. */
@@ -44,7 +44,7 @@ const NO_META: Omit<Read<unknown>, "value" | "index"> = {
  * Returns a read that blocks until there is a result newer than the given index, or until it is aborted.
  * @param lastEventId where a watch of events goes on, if it has run before
  */
-export function watchedRead(watch: WatchDefinition, source: WatchSource, lastEventId?: string): Watched<unknown> {
+export function watchedRead(watch: WatchDefinition, source: WatchDataSources, lastEventId?: string): Watched<unknown> {
   const narrowing = { nodeMeta: [], filter: watch.filter, near: "" };
   const { service, state } = watch;
   switch (watch.type) {
@@ -74,7 +74,7 @@ export function watchedRead(watch: WatchDefinition, source: WatchSource, lastEve
   }
 }
 
-const originOf = (watch: WatchDefinition, { tokens }: WatchSource): Origin => ({
+const originOf = (watch: WatchDefinition, { tokens }: WatchDataSources): Origin => ({
   token: watch.token || tokens.forWatch?.(watch) || tokens.default,
   datacenter: watch.datacenter,
 });
@@ -87,7 +87,7 @@ const untilAborted = (signal: AbortSignal | undefined): QueryOptions => ({
 
 function query<A, R>(
   watch: WatchDefinition,
-  source: WatchSource,
+  source: WatchDataSources,
   endpoint: QueryEndpoint<A, R>,
   args: A,
   shape: (value: R) => unknown,
@@ -111,7 +111,7 @@ function query<A, R>(
 }
 
 /** A new watch first reads all events. Other reads block until there are new events, and return only those. */
-function newEvents(watch: WatchDefinition, source: WatchSource, after: string | undefined): Watched<unknown> {
+function newEvents(watch: WatchDefinition, source: WatchDataSources, after: string | undefined): Watched<unknown> {
   let lastId = after ?? "";
   let index = "";
   return async ({ signal }) => {
@@ -130,7 +130,7 @@ function newEvents(watch: WatchDefinition, source: WatchSource, after: string | 
 }
 
 /** Reads a local service, blocking until its content hash differs from the given one. */
-function agentService(watch: WatchDefinition, source: WatchSource): Watched<unknown> {
+function agentService(watch: WatchDefinition, source: WatchDataSources): Watched<unknown> {
   return async ({ hash = "", signal }) => {
     const args = { id: watch.serviceId, hash };
     const value = await source.route.act(

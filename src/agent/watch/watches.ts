@@ -13,7 +13,7 @@ import type { Logger } from "../telemetry/logger.ts";
 import type { ReceivedEvent } from "../recent-user-events.ts";
 import { DeliveredValues, digestOf } from "./delivered-values.ts";
 import { callHandler, type HandlerMeans } from "./watch-handler.ts";
-import { watchedRead, type WatchSource } from "./watch-query.ts";
+import { watchedRead, type WatchDataSources } from "./watch-query.ts";
 
 const MS_PER_SECOND = 1000;
 
@@ -21,7 +21,7 @@ const MS_PER_SECOND = 1000;
 export interface WatchesOptions extends HandlerMeans {
   platform: HandlerMeans["platform"] & Pick<Platform, "tables">;
   config: { readonly watches: readonly WatchDefinition[] };
-  source: WatchSource;
+  source: WatchDataSources;
   logger: Logger;
 }
 

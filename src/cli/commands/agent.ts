@@ -1,10 +1,10 @@
 // `agent`: validates the arguments and hands them to the runtime, which runs the agent.
 import { agentFlagSpecs, agentUsage, parseAgentFlags } from "../../config/agent-flags.ts";
 import { hideJoinSecrets } from "../../config/cloud-join.ts";
-import { type Command, program } from "../command.ts";
+import { type CliCommand, program } from "../command.ts";
 import { helpHint } from "../help.ts";
 
-export const agent: Command = {
+export const agent: CliCommand = {
   name: "agent",
   synopsis: "Runs an agent",
   flags: agentFlagSpecs,

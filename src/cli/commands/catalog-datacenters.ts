@@ -1,8 +1,8 @@
 // `catalog datacenters`: the known datacenters, nearest first.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { attempt } from "../error-text.ts";
 
-export const catalogDatacenters: Command = {
+export const catalogDatacenters: CliCommand = {
   name: "catalog datacenters",
   synopsis: "Lists all known datacenters",
   help: "Lists the datacenters that the agent's servers know of, nearest first.",

@@ -1,11 +1,11 @@
 // `catalog nodes`: the nodes of a datacenter, or those of one service.
-import type { Client } from "../../client/command-client.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import type { Node } from "../../client/types.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { attempt } from "../error-text.ts";
 import { columns } from "../table.ts";
 
-export const catalogNodes: Command = {
+export const catalogNodes: CliCommand = {
   name: "catalog nodes",
   past: true,
   synopsis: "Lists the nodes of a datacenter",
@@ -42,7 +42,7 @@ export const catalogNodes: Command = {
   },
 };
 
-async function find(call: Invocation, { catalog }: Client): Promise<Node[]> {
+async function find(call: Invocation, { catalog }: CommandClient): Promise<Node[]> {
   const { flags } = call;
   const options = {
     ...call.reads,

@@ -1,11 +1,11 @@
 // `catalog services`: the names of services, in the datacenter or on one node.
-import type { Client } from "../../client/command-client.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CommandClient } from "../../client/command-client.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { attempt } from "../error-text.ts";
 import { printableLine } from "../escape-control-characters.ts";
 import { wideColumns } from "../table.ts";
 
-export const catalogServices: Command = {
+export const catalogServices: CliCommand = {
   name: "catalog services",
   past: true,
   synopsis: "Lists the services of a datacenter",
@@ -39,7 +39,7 @@ export const catalogServices: Command = {
 };
 
 /** Returns the tags of each service, by name. */
-async function find(call: Invocation, { catalog }: Client): Promise<Map<string, Set<string>>> {
+async function find(call: Invocation, { catalog }: CommandClient): Promise<Map<string, Set<string>>> {
   const { flags } = call;
   const options = { ...call.reads, nodeMeta: Object.fromEntries(flags.map("node-meta")) };
   const node = flags.string("node");

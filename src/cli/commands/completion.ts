@@ -1,5 +1,5 @@
 // `completion bash`, `completion fish` and `completion zsh`: print a completion script.
-import type { Command, CommandModule } from "../command.ts";
+import type { CliCommand, CommandModule } from "../command.ts";
 import { completionScript, type Shell } from "../completion/scripts.ts";
 
 const SETUP: readonly [Shell, where: string, line: string][] = [
@@ -9,8 +9,10 @@ const SETUP: readonly [Shell, where: string, line: string][] = [
 ];
 
 /** @param table loads all commands, including these. */
-export function completionCommands(table: (ofFeatures: readonly CommandModule[]) => Promise<Command[]>): Command[] {
-  const shells = SETUP.map(([shell, where, line]): Command => ({
+export function completionCommands(
+  table: (ofFeatures: readonly CommandModule[]) => Promise<CliCommand[]>,
+): CliCommand[] {
+  const shells = SETUP.map(([shell, where, line]): CliCommand => ({
     name: `completion ${shell}`,
     synopsis: `Prints the completion script for ${shell}`,
     help: `Prints a script that completes commands and flags. Add this line to ${where}:\n\n    ${line}`,

@@ -1,10 +1,10 @@
 // `event`: fires a user event.
 import { compileRegexp } from "../cli-error.ts";
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { attempt } from "../error-text.ts";
 
-export const event: Command = {
+export const event: CliCommand = {
   name: "event",
   synopsis: "Fires an event",
   operands: "[options] [PAYLOAD]",

@@ -1,12 +1,12 @@
 // `exec`: runs a command on many nodes. The job is stored in a key held by a session and announced by an event. Agents
 // that allow remote execution write their results back as keys.
 // https://developer.hashicorp.com/consul/commands/exec
-import type { Client } from "../../client/command-client.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import { holdSession } from "../../client/locks/held-session.ts";
 import { text } from "../../util/bytes.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { attempt, failed } from "../error-text.ts";
 
@@ -14,7 +14,7 @@ const SESSION_TTL_MS = 15_000;
 const SOME_FAILED = 2;
 const eventName = "_rexec";
 
-export const exec: Command = {
+export const exec: CliCommand = {
   name: "exec",
   synopsis: "Runs a command on many nodes",
   operands: "[options] [-|COMMAND...]",
@@ -88,7 +88,7 @@ async function jobSpec(call: Invocation): Promise<string> {
 }
 
 /** Picks the node that a session in a remote datacenter must be bound to. Null for the local datacenter. */
-async function sessionNode(call: Invocation, client: Client, own: string): Promise<string | null> {
+async function sessionNode(call: Invocation, client: CommandClient, own: string): Promise<string | null> {
   const wanted = call.flags.string("datacenter");
   if (wanted === "" || wanted === own) return null;
   const servers = (await client.health.service("consul", { passing: true })).value;
@@ -97,12 +97,12 @@ async function sessionNode(call: Invocation, client: Client, own: string): Promi
   return node;
 }
 
-async function upload(client: Client, key: string, spec: string, session: string): Promise<void> {
+async function upload(client: CommandClient, key: string, spec: string, session: string): Promise<void> {
   const taken = await client.kv.put(key, spec, { acquire: session }).catch(failed("Failed to create job file"));
   if (!taken) throw new CliError("Failed to create job file: the key could not be acquired");
 }
 
-async function fire(call: Invocation, client: Client, session: string): Promise<void> {
+async function fire(call: Invocation, client: CommandClient, session: string): Promise<void> {
   const { flags } = call;
   const payload = stringifyJson({ Prefix: flags.string("prefix", eventName), Session: session });
   const filters = { node: flags.string("node"), service: flags.string("service"), tag: flags.string("tag") };
@@ -114,14 +114,14 @@ async function fire(call: Invocation, client: Client, session: string): Promise<
 /** Collects results until the nodes have been quiet for long enough. */
 class Job {
   readonly #call: Invocation;
-  readonly #client: Client;
+  readonly #client: CommandClient;
   readonly #dir: string;
   readonly #seen = new Set<string>();
   #acknowledged = 0;
   #completed = 0;
   #failed = 0;
 
-  constructor(call: Invocation, client: Client, dir: string) {
+  constructor(call: Invocation, client: CommandClient, dir: string) {
     this.#call = call;
     this.#client = client;
     this.#dir = dir;

@@ -1,9 +1,9 @@
 // `force-leave`: marks a failed member as left.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { UsageError } from "../command.ts";
 import { attempt } from "../error-text.ts";
 
-export const forceLeave: Command = {
+export const forceLeave: CliCommand = {
   name: "force-leave",
   synopsis: "Marks a failed member as left",
   operands: "[options] NODE",

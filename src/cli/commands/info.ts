@@ -1,7 +1,7 @@
 // `info`: the agent's statistics.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 
-export const info: Command = {
+export const info: CliCommand = {
   name: "info",
   synopsis: "Prints agent statistics for operators",
   http: true,

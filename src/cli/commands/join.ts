@@ -1,9 +1,9 @@
 // `join`: makes the agent join another agent's pool.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
-export const join: Command = {
+export const join: CliCommand = {
   name: "join",
   synopsis: "Makes the agent join a cluster",
   operands: "[options] ADDRESS ...",

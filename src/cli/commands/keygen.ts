@@ -1,8 +1,8 @@
 // `keygen`: generates a gossip encryption key.
 import { encodeBase64 } from "../../util/base64.ts";
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 
-export const keygen: Command = {
+export const keygen: CliCommand = {
   name: "keygen",
   synopsis: "Generates a gossip encryption key",
   help: `Prints 32 random bytes in base64, for "encrypt" in the configuration.`,

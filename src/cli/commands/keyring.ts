@@ -1,13 +1,13 @@
 // `keyring`: lists and changes the gossip keys of all datacenters.
 // https://developer.hashicorp.com/consul/commands/keyring
 import type { KeyringResponse } from "../../client/types.ts";
-import { type Command, CliError, type Invocation } from "../command.ts";
+import { type CliCommand, CliError, type Invocation } from "../command.ts";
 import { failed } from "../error-text.ts";
 
 const RELAY_FACTOR_MAX = 5;
 
 /** Lists keys, or changes them everywhere. */
-export const keyring: Command = {
+export const keyring: CliCommand = {
   name: "keyring",
   synopsis: "Lists and changes the keys that agents encrypt with",
   help: `Lists or changes the keys of all agents in all datacenters. To rotate a key,

@@ -1,9 +1,9 @@
 // `kv delete`: deletes a key, or everything below a prefix.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import { keyOperand } from "./kv-get.ts";
 
-export const kvDelete: Command = {
+export const kvDelete: CliCommand = {
   name: "kv delete",
   synopsis: "Deletes a key, or the keys below a prefix",
   operands: "[options] KEY_OR_PREFIX",

@@ -2,14 +2,14 @@
 import type { KeyValue } from "../../client/types.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
-import { CliError, type Command } from "../command.ts";
+import { CliError, type CliCommand } from "../command.ts";
 import { readTree } from "../kv-tree.ts";
 import { printable } from "../escape-control-characters.ts";
 import { keyOperand } from "./kv-get.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "written as ExpiresAt" }>;
 
-export const kvExport: Command = {
+export const kvExport: CliCommand = {
   name: "kv export",
   past: true,
   synopsis: "Writes a tree of the store as JSON",

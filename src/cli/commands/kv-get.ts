@@ -4,13 +4,13 @@ import type { KeyValue } from "../../client/types.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
-import { CliError, type Command, type Invocation } from "../command.ts";
+import { CliError, type CliCommand, type Invocation } from "../command.ts";
 import { printableLine } from "../escape-control-characters.ts";
 import { wideColumns } from "../table.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "printed with the details" }>;
 
-export const kvGet: Command = {
+export const kvGet: CliCommand = {
   name: "kv get",
   past: true,
   synopsis: "Reads a value, or the values below a prefix",

@@ -4,10 +4,10 @@ import type { ClientError } from "../../client/transport.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import { isTtlName } from "../../util/ttl-names.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts";
-import { during, Transfer } from "../transfer.ts";
+import { during, PayloadTransfer } from "../transfer.ts";
 import { bytesOf, KeyWriter, type NewKey } from "../write-keys.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "read from ExpiresAt" }>;
@@ -34,7 +34,7 @@ const EXPECTED = /^(?:[kK]ey|[fF]lags|[vV]alue|ExpiresAt|(?:Create|Modify|Lock)I
 /** `Date.parse` alone would guess at other text. */
 const RFC_3339 = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/;
 
-export const kvImport: Command = {
+export const kvImport: CliCommand = {
   name: "kv import",
   synopsis: "Imports an exported tree",
   operands: "[options] DATA",
@@ -58,7 +58,7 @@ and other unknown fields cause a warning.
       .map((entry) => ({ ...entry, key: underPrefix(prefix, entry.key) }))
       .sort((a, b) => Number(a.expiresAt < Infinity) - Number(b.expiresAt < Infinity));
     const writer = new KeyWriter(call, client, ordered);
-    const transfer = new Transfer(call.io, client.transport, "Importing", bytesOf(ordered));
+    const transfer = new PayloadTransfer(call.io, client.transport, "Importing", bytesOf(ordered));
     await during(transfer, () => call.interruptible((stop) => writer.run(transfer, stop))).catch(
       (error: ClientError) => {
         if (writer.outcome !== null) call.warn(writer.outcome);

@@ -1,13 +1,13 @@
 // `kv increment`: adds to a counter.
 import type { ClientError } from "../../client/transport.ts";
-import { CliError, type Command } from "../command.ts";
+import { CliError, type CliCommand } from "../command.ts";
 import { ttlMsOf } from "../ttl-flag.ts";
 import { writtenKey } from "./kv-put.ts";
 
 const NOT_IMPLEMENTED = 501;
 
 /** The command. */
-export const kvIncrement: Command = {
+export const kvIncrement: CliCommand = {
   name: "kv increment",
   synopsis: "Adds to a counter",
   operands: "[options] KEY",

@@ -1,12 +1,12 @@
 // `kv put`: writes a value, optionally with check-and-set, a lock or a TTL.
 import type { PutOptions } from "../../client/kv/requests.ts";
 import { decodeBase64 } from "../../util/base64.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { readTextOperand } from "../text-input.ts";
 import { ttlMsOf } from "../ttl-flag.ts";
 
-export const kvPut: Command = {
+export const kvPut: CliCommand = {
   name: "kv put",
   synopsis: "Writes a value",
   operands: "[options] KEY [DATA]",

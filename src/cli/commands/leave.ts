@@ -1,8 +1,8 @@
 // `leave`: makes the agent leave its cluster and shut down.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { attempt } from "../error-text.ts";
 
-export const leave: Command = {
+export const leave: CliCommand = {
   name: "leave",
   synopsis: "Makes the agent leave the cluster and shut down",
   help: `The agent announces that it is leaving, so that it is not marked as failed,

@@ -1,12 +1,12 @@
 // `lock`: runs a program while holding a lock or a semaphore slot. See client/locks/lock.ts for the algorithm.
-import type { Client } from "../../client/command-client.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import { checkedPrefix } from "../../client/kv/prefix.ts";
 import type { Lock, LockOptions } from "../../client/locks/lock.ts";
 import { acquireLock } from "../../client/locks/lock.ts";
 import { acquireSemaphore } from "../../client/locks/semaphore.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { childEnv, commandLine } from "../child-process.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { attempt } from "../error-text.ts";
 import type { ChildHandle } from "../io.ts";
@@ -15,7 +15,7 @@ import type { ChildHandle } from "../io.ts";
 const KILL_AFTER_MS = 5_000;
 const CHILD_FAILED = 2;
 
-export const lock: Command = {
+export const lock: CliCommand = {
   name: "lock",
   synopsis: "Runs a program while holding a lock",
   operands: "[options] PREFIX COMMAND [ARGS...]",
@@ -97,7 +97,7 @@ the same number.`,
 };
 
 async function acquire(
-  client: Client,
+  client: CommandClient,
   prefix: string,
   limit: number,
   options: LockOptions & { say(text: string): void },

@@ -1,5 +1,5 @@
 // `maint`: enables, disables or shows maintenance mode for a node or service.
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { printableLine } from "../escape-control-characters.ts";
@@ -7,7 +7,7 @@ import { printableLine } from "../escape-control-characters.ts";
 const nodeCheck = "_node_maintenance";
 const serviceCheckPrefix = "_service_maintenance:";
 
-export const maint: Command = {
+export const maint: CliCommand = {
   name: "maint",
   synopsis: "Controls maintenance mode for a node or service",
   help: `A node or service in maintenance is critical: discovery leaves it out. The

@@ -2,12 +2,12 @@
 import type { AgentMember } from "../../client/types.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import { compileRegexp } from "../cli-error.ts";
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { columns } from "../table.ts";
 
 const statusNames = ["none", "alive", "leaving", "left", "failed"];
 
-export const members: Command = {
+export const members: CliCommand = {
   name: "members",
   synopsis: "Lists the members of the gossip pool",
   help: `Lists the members that the agent knows of, servers first. The exit code is

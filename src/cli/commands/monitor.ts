@@ -1,9 +1,9 @@
 // `monitor`: streams the agent's log.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
-export const monitor: Command = {
+export const monitor: CliCommand = {
   name: "monitor",
   synopsis: "Streams the agent's log",
   help: `Prints log lines from now on, until it is interrupted or the agent ends. The

@@ -3,11 +3,11 @@ import type { OperatorArea } from "../../client/api/operator.ts";
 import type { AutopilotConfiguration, AutopilotServer, AutopilotState } from "../../client/types.ts";
 import { formatDuration } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { CliError, type Command } from "../command.ts";
+import { CliError, type CliCommand } from "../command.ts";
 import { attempt } from "../error-text.ts";
 import { printableLine } from "../escape-control-characters.ts";
 
-const getConfig: Command = {
+const getConfig: CliCommand = {
   name: "operator autopilot get-config",
   past: true,
   synopsis: "Prints the autopilot configuration",
@@ -27,7 +27,7 @@ const getConfig: Command = {
   },
 };
 
-const setConfig: Command = {
+const setConfig: CliCommand = {
   name: "operator autopilot set-config",
   synopsis: "Changes the autopilot configuration",
   help: "Changes what is given and leaves the rest as it is.",
@@ -96,7 +96,7 @@ const setConfig: Command = {
   },
 };
 
-const state: Command = {
+const state: CliCommand = {
   name: "operator autopilot state",
   synopsis: "Prints how autopilot sees the servers",
   flags: [
@@ -166,4 +166,4 @@ function serverLines(server: AutopilotServer | undefined): string[] {
   return lines;
 }
 
-export const operatorAutopilot: readonly Command[] = [getConfig, setConfig, state];
+export const operatorAutopilot: readonly CliCommand[] = [getConfig, setConfig, state];

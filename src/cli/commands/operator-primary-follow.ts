@@ -1,6 +1,6 @@
 // `operator primary follow`: lets a secondary give up its own ACLs and config entries for the primary's. Not in Consul.
 import type { JoinPreview } from "../../types/join-preview.ts";
-import { CliError, type Command } from "../command.ts";
+import { CliError, type CliCommand } from "../command.ts";
 import { confirm, yesFlag } from "../confirm.ts";
 import { attempt, errorText } from "../error-text.ts";
 import { receiveSnapshot, verifying } from "../snapshot-file.ts";
@@ -8,7 +8,7 @@ import { receiveSnapshot, verifying } from "../snapshot-file.ts";
 const PATH = "operator/primary/follow";
 
 /** The command. */
-export const follow: Command = {
+export const follow: CliCommand = {
   name: "operator primary follow",
   synopsis: "Lets a new secondary replace its own ACLs and config entries with the primary's",
   help: `A datacenter that had ACLs or config entries before it became a secondary copies

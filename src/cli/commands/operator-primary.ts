@@ -1,13 +1,13 @@
 // `operator primary` shows and moves the primary datacenter; `operator replication` shows replication status. Consul
 // has neither command: its primary is set in every agent's configuration.
 import type { PrimaryMovePlan, ReplicationLinkStatus, SeenDatacenter } from "../../client/types.ts";
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 import { follow } from "./operator-primary-follow.ts";
 
-const status: Command = {
+const status: CliCommand = {
   name: "operator primary status",
   synopsis: "Shows each datacenter's view of the primary",
   http: true,
@@ -24,7 +24,7 @@ const status: Command = {
   },
 };
 
-const move: Command = {
+const move: CliCommand = {
   name: "operator primary move",
   synopsis: "Makes another datacenter the primary",
   operands: "[options] DATACENTER",
@@ -95,7 +95,7 @@ function seenTable(seen: readonly SeenDatacenter[]): string {
   return [table, ...errors].join("\n");
 }
 
-const replication: Command = {
+const replication: CliCommand = {
   name: "operator replication",
   synopsis: "Shows the status of replication from other datacenters",
   http: true,
@@ -134,4 +134,4 @@ function linkRow(link: ReplicationLinkStatus): string[] {
 }
 
 /** The `operator primary` and `operator replication` commands. */
-export const operatorPrimary: readonly Command[] = [follow, move, status, replication];
+export const operatorPrimary: readonly CliCommand[] = [follow, move, status, replication];

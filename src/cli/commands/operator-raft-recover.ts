@@ -1,14 +1,14 @@
 // `operator raft recover`: restores quorum from the surviving servers. In Consul, operators instead write peers.json on
 // every server by hand.
 import type { RaftRecoveryPlan } from "../../client/types.ts";
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import { confirm, yesFlag } from "../confirm.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 
 /** Prints the recovery plan and, without `-dry-run`, carries it out. */
-export const operatorRaftRecover: Command = {
+export const operatorRaftRecover: CliCommand = {
   name: "operator raft recover",
   synopsis: "Restores quorum from the surviving servers",
   help: `Use this when too many servers are permanently lost to elect a leader. Run it

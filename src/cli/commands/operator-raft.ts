@@ -1,11 +1,11 @@
 // `operator raft`: the servers of the Raft configuration.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import { attempt, errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 import { operatorRaftRecover } from "./operator-raft-recover.ts";
 
-const listPeers: Command = {
+const listPeers: CliCommand = {
   name: "operator raft list-peers",
   synopsis: "Lists the servers of the Raft configuration",
   http: true,
@@ -37,7 +37,7 @@ function trail(commits: number): string {
   return `${commits} ${commits === 1 ? "commit" : "commits"}`;
 }
 
-const removePeer: Command = {
+const removePeer: CliCommand = {
   name: "operator raft remove-peer",
   synopsis: "Removes a server from the Raft configuration",
   help: `Removes a server that is gone and did not leave, by its id or its address.
@@ -60,7 +60,7 @@ Prefer "force-leave" when the server is still a member.`,
   },
 };
 
-const transferLeader: Command = {
+const transferLeader: CliCommand = {
   name: "operator raft transfer-leader",
   synopsis: "Transfers leadership to another server",
   flags: [
@@ -83,4 +83,4 @@ const transferLeader: Command = {
   },
 };
 
-export const operatorRaft: readonly Command[] = [listPeers, removePeer, transferLeader, operatorRaftRecover];
+export const operatorRaft: readonly CliCommand[] = [listPeers, removePeer, transferLeader, operatorRaftRecover];

@@ -1,5 +1,5 @@
 // `operator usage instances`: https://developer.hashicorp.com/consul/commands/operator/usage
-import { CliError, type Command } from "../command.ts";
+import { CliError, type CliCommand } from "../command.ts";
 import { failed } from "../error-text.ts";
 import { wideColumns } from "../table.ts";
 
@@ -12,7 +12,7 @@ interface Usage {
 }
 type Row = readonly [datacenter: string, ...cells: (string | number)[]];
 
-const instances: Command = {
+const instances: CliCommand = {
   name: "operator usage instances",
   synopsis: "Counts nodes, services and service instances",
   help: `"Billable" is Consul's word for all instances except proxies, gateways and
@@ -41,7 +41,7 @@ the servers' own service.`,
 };
 
 /** The group and its one command. */
-export const operatorUsage: readonly Command[] = [
+export const operatorUsage: readonly CliCommand[] = [
   { name: "operator usage", synopsis: "Counts what the catalog holds" },
   instances,
 ];

@@ -1,8 +1,8 @@
 // `reload`: makes the agent reload its configuration.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { attempt } from "../error-text.ts";
 
-export const reload: Command = {
+export const reload: CliCommand = {
   name: "reload",
   synopsis: "Makes the agent reload its configuration",
   help: `The same as sending the agent SIGHUP. Settings that need a restart keep

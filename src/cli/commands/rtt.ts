@@ -1,13 +1,13 @@
 // `rtt`: the round-trip time between two nodes, estimated from their Vivaldi coordinates without sending anything
 // (https://developer.hashicorp.com/consul/docs/architecture/coordinates).
-import type { Client } from "../../client/command-client.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import type { Coordinate } from "../../client/types.ts";
 import { distance } from "../../util/vivaldi.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
-export const rtt: Command = {
+export const rtt: CliCommand = {
   name: "rtt",
   synopsis: "Estimates the round-trip time between two nodes",
   operands: "[options] NODE1 [NODE2]",
@@ -38,7 +38,7 @@ the agent's own.
   },
 };
 
-async function ownName({ agent }: Client, wan: boolean): Promise<string> {
+async function ownName({ agent }: CommandClient, wan: boolean): Promise<string> {
   try {
     const { Config } = (await agent.self()).value;
     return wan ? `${Config.NodeName}.${Config.Datacenter}` : Config.NodeName;
@@ -47,7 +47,11 @@ async function ownName({ agent }: Client, wan: boolean): Promise<string> {
   }
 }
 
-async function coordinates(call: Invocation, { coordinate }: Client, wan: boolean): Promise<Map<string, Coordinate>> {
+async function coordinates(
+  call: Invocation,
+  { coordinate }: CommandClient,
+  wan: boolean,
+): Promise<Map<string, Coordinate>> {
   const found = new Map<string, Coordinate>();
   try {
     if (wan) {

@@ -11,13 +11,13 @@ import { decodeServiceDefinition } from "../../config/definitions/service-defini
 import { settingsOf } from "../../config/parse-settings.ts";
 import { NO_GATEWAYS } from "../../types/no-gateways.ts";
 import { quote } from "../../util/quote.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { readConfigFiles } from "../config-files.ts";
 import { attempt } from "../error-text.ts";
 import { readText } from "../text-input.ts";
 
-const register: Command = {
+const register: CliCommand = {
   name: "services register",
   synopsis: "Registers services with the agent",
   operands: "[options] [FILE_OR_DIRECTORY ...]",
@@ -64,7 +64,7 @@ until they are deregistered.
   },
 };
 
-const deregister: Command = {
+const deregister: CliCommand = {
   name: "services deregister",
   synopsis: "Deregisters services from the agent",
   operands: "[options] [FILE_OR_DIRECTORY ...]",
@@ -187,4 +187,4 @@ function field(service: RawObject | ServiceRegistration, name: string): string {
   return "";
 }
 
-export const services: readonly Command[] = [register, deregister];
+export const services: readonly CliCommand[] = [register, deregister];

@@ -5,7 +5,7 @@ import { unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts
 import { TABLES } from "../../state/schema.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { attempt } from "../error-text.ts";
 import { openSnapshot, recordsOf } from "../snapshot-file.ts";
@@ -32,7 +32,7 @@ interface Sum {
   Sum: number;
 }
 
-export const snapshotInspect: Command = {
+export const snapshotInspect: CliCommand = {
   name: "snapshot inspect",
   synopsis: "Shows what a snapshot file holds",
   operands: "[options] FILE",

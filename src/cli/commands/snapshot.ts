@@ -1,10 +1,10 @@
 // `snapshot`: saves, restores and inspects snapshot files.
-import type { Client } from "../../client/command-client.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import { unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import { accessFlag, forceRestoreFlag } from "../access-flag.ts";
-import type { Command, Invocation } from "../command.ts";
+import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { accessText, previewAccess, protectionOf, restoreFile } from "../restore-access.ts";
@@ -22,7 +22,7 @@ import { snapshotInspect } from "./snapshot-inspect.ts";
 
 const nameParts = ["version", "dc", "node", "status"];
 
-const save: Command = {
+const save: CliCommand = {
   name: "snapshot save",
   synopsis: "Saves the state of the cluster to a file",
   operands: "[options] FILE",
@@ -93,7 +93,7 @@ and keeps its Connect CA and peerings:
   },
 };
 
-const restore: Command = {
+const restore: CliCommand = {
   name: "snapshot restore",
   synopsis: "Restores the state of the cluster from a file",
   operands: "[options] FILE",
@@ -140,7 +140,7 @@ become valid and which are revoked. -dry-run shows both beforehand.`,
   },
 };
 
-const decodeRecords: Command = {
+const decodeRecords: CliCommand = {
   name: "snapshot decode",
   synopsis: "Prints the records of a snapshot file as JSON",
   operands: "[options] FILE",
@@ -161,7 +161,7 @@ are base64. A snapshot of Consul is shown as it would be restored here.`,
 };
 
 /** Applies `-append-filename`: "backup.snap" becomes "backup-1.2.3-dc1.snap". */
-async function fileName(call: Invocation, { agent }: Client, file: string): Promise<string> {
+async function fileName(call: Invocation, { agent }: CommandClient, file: string): Promise<string> {
   const wanted = call.flags.string("append-filename");
   if (wanted === "") return file;
   const parts = wanted.split(",").map((part) => part.trim());
@@ -181,4 +181,4 @@ async function fileName(call: Invocation, { agent }: Client, file: string): Prom
   return [stem, ...added].join("-") + extension + query;
 }
 
-export const snapshots: readonly Command[] = [save, restore, snapshotInspect, decodeRecords];
+export const snapshots: readonly CliCommand[] = [save, restore, snapshotInspect, decodeRecords];

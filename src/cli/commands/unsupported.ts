@@ -1,6 +1,6 @@
 // Consul commands that this build lacks. They are listed here so that scripts fail with a clear reason.
 import { INSTEAD_OF_GATEWAYS } from "../../types/no-gateways.ts";
-import { CliError, type Command } from "../command.ts";
+import { CliError, type CliCommand } from "../command.ts";
 
 const names: readonly [name: string, what: string][] = [
   ["connect expose", `gateways. ${INSTEAD_OF_GATEWAYS}`],
@@ -15,7 +15,7 @@ const names: readonly [name: string, what: string][] = [
 ];
 
 /** Hidden commands that print an "unsupported" error and exit with 1. */
-export const unsupported: readonly Command[] = names.map(([name, what]) => ({
+export const unsupported: readonly CliCommand[] = names.map(([name, what]) => ({
   name,
   synopsis: "",
   hidden: true,

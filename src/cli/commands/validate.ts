@@ -4,11 +4,11 @@ import type { ConfigFormat } from "../../config/agent-flags.ts";
 import { idleSettingWarnings } from "../../config/idle-settings.ts";
 import { tlsSettingInUse } from "../../config/tls-config.ts";
 import { OperationalError } from "../../types/error.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../command.ts";
 import { readConfigFiles } from "../config-files.ts";
 import type { MachineInfo } from "../io.ts";
 
-export const validate: Command = {
+export const validate: CliCommand = {
   name: "validate",
   synopsis: "Checks configuration files",
   operands: "[options] FILE_OR_DIRECTORY ...",

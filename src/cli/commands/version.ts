@@ -1,11 +1,11 @@
 // `version`: prints the program and protocol versions.
 import { stringifyJson } from "../../util/json.ts";
 import { FORMAT_VERSIONS, formatVersionsText } from "../../version.ts";
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import type { VersionInfo } from "../io.ts";
 
-export const version: Command = {
+export const version: CliCommand = {
   name: "version",
   synopsis: "Prints the version",
   flags: [

@@ -1,6 +1,6 @@
 // `watch`: prints the result of a query, or runs a program whenever the result changes.
 // https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches
-import type { Client } from "../../client/command-client.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import { checkedPrefix } from "../../client/kv/prefix.ts";
 import type { CheckStatus, KeyValue } from "../../client/types.ts";
 import { watch as watchChanges, type Watched } from "../../client/watch/blocking-watch.ts";
@@ -11,12 +11,12 @@ import { utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { parseBool } from "../../util/parse-bool.ts";
 import { childEnv, commandLine } from "../child-process.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "given to the handler as ExpiresAt" }>;
 
-export const watch: Command = {
+export const watch: CliCommand = {
   name: "watch",
   synopsis: "Watches for changes",
   operands: "[options] [COMMAND ...]",
@@ -108,7 +108,7 @@ async function handle(call: Invocation, value: unknown, index: Uint64, interrupt
 }
 
 /** Builds the query from the flags. @throws UsageError if they are invalid. */
-function watched(call: Invocation, client: Client): Watched<unknown> {
+function watched(call: Invocation, client: CommandClient): Watched<unknown> {
   const { flags } = call;
   const type = flags.string("type");
   const filter = flags.string("filter") || undefined;
@@ -161,7 +161,7 @@ function watched(call: Invocation, client: Client): Watched<unknown> {
 }
 
 /** Reads the events since the previous read. The first read returns all of the agent's buffered events. */
-function newEvents(client: Client, name: string | undefined): Watched<unknown[]> {
+function newEvents(client: CommandClient, name: string | undefined): Watched<unknown[]> {
   let lastId: string | undefined;
   let shown: unknown[] | null = null;
   return async (options) => {
@@ -176,7 +176,7 @@ function newEvents(client: Client, name: string | undefined): Watched<unknown[]>
   };
 }
 
-function checks(flags: FlagValues, client: Client, own: { filter: string | undefined }): Watched<unknown> {
+function checks(flags: FlagValues, client: CommandClient, own: { filter: string | undefined }): Watched<unknown> {
   const service = flags.string("service");
   const state = flags.string("state");
   if (service !== "" && state !== "") throw new UsageError("Cannot specify service and state");

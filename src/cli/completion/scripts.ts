@@ -1,12 +1,12 @@
 // Writes completion scripts. They contain all commands and flags, so pressing Tab does not start the program.
-import type { Command } from "../command.ts";
+import type { CliCommand } from "../command.ts";
 import { type Choices, choicesOf, type FlagChoice } from "./choices.ts";
 
 /** The shells that have completion. */
 export type Shell = "bash" | "fish" | "zsh";
 
 /** Returns a script that can be sourced, or saved in the shell's completion folder. */
-export function completionScript(shell: Shell, table: readonly Command[]): string {
+export function completionScript(shell: Shell, table: readonly CliCommand[]): string {
   return { bash, fish, zsh }[shell](choicesOf(table));
 }
 

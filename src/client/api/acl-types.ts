@@ -15,7 +15,7 @@ export type {
 } from "../../types/acl.ts";
 
 /** A token. Without acl:write, another token's `SecretID` reads "<hidden>". */
-export interface AclToken extends Omit<stored.AclToken, "CreateTime" | "ExpirationTime"> {
+export interface AclToken extends Omit<stored.StoredToken, "CreateTime" | "ExpirationTime"> {
   CreateTime: string;
   ExpirationTime?: string;
 }
@@ -30,7 +30,7 @@ export interface AclExpandedToken extends AclToken {
 }
 
 /** A way to exchange another system's credential for a token. */
-export interface AclAuthMethod extends Omit<stored.AclAuthMethod, "MaxTokenTTL"> {
+export interface AclAuthMethod extends Omit<stored.StoredAuthMethod, "MaxTokenTTL"> {
   MaxTokenTTL?: string;
 }
 

@@ -1,7 +1,7 @@
 // A number of connections, and the queue of the requests that wait for one. It has no timer of its own.
 import type { Received } from "../received.ts";
 import { OVERTAKES_MAX } from "../retries-and-timeouts.ts";
-import { type Answerer, Line, type Turn } from "./line.ts";
+import { type Answerer, AnswererLine, type Turn } from "./line.ts";
 import { isQueueFull } from "./queue-limit.ts";
 
 /**
@@ -14,7 +14,7 @@ import { isQueueFull } from "./queue-limit.ts";
  * who gives up lets the newest overtake (adaptive LIFO).
  */
 export class RequestLane {
-  readonly #lines = new Map<Answerer, Line>();
+  readonly #lines = new Map<Answerer, AnswererLine>();
   #joined = 0;
   /** How many of those who wait must not be overtaken. */
   #inOrder = 0;
@@ -41,7 +41,7 @@ export class RequestLane {
   }
 
   /** Whether no other line has a request running. */
-  isOnly(line: Line): boolean {
+  isOnly(line: AnswererLine): boolean {
     return line.running.size === this.#sum((each) => each.running.size);
   }
 
@@ -52,7 +52,7 @@ export class RequestLane {
     if (isQueueFull(waiting))
       throw new Error(`${waiting} calls wait for this agent already, so this one was not sent: make fewer at once`);
     let line = this.#lines.get(answerer);
-    if (!line) this.#lines.set(answerer, (line = new Line()));
+    if (!line) this.#lines.set(answerer, (line = new AnswererLine()));
     const turn: Turn = { line, number: this.#joined++, keepsOrder, queued: false, hasWaited: false };
     const nowMs = this.#now();
     if (this.#hasRoom(line, nowMs)) line.start(turn, nowMs);
@@ -98,7 +98,7 @@ export class RequestLane {
     }
   }
 
-  #hasRoom(line: Line, nowMs: number): boolean {
+  #hasRoom(line: AnswererLine, nowMs: number): boolean {
     const used = line.isStalled(nowMs)
       ? line.running.size
       : this.#sum((each) => (each.isStalled(nowMs) ? 0 : each.running.size));
@@ -127,7 +127,7 @@ export class RequestLane {
     turn.line.dequeue(turn);
   }
 
-  #sum(count: (line: Line) => number): number {
+  #sum(count: (line: AnswererLine) => number): number {
     let sum = 0;
     for (const line of this.#lines.values()) sum += count(line);
     return sum;

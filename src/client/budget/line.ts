@@ -10,7 +10,7 @@ export type Answerer = "leader" | "server" | "cache" | "agent";
 
 /** One request's place in a lane. */
 export interface Turn {
-  readonly line: Line;
+  readonly line: AnswererLine;
   /** Counts the lane's requests, in the order in which they came. */
   readonly number: number;
   /** Whether later requests must not overtake it. */
@@ -28,7 +28,7 @@ export interface Turn {
 }
 
 /** Knows whether its answerer still answers. */
-export class Line {
+export class AnswererLine {
   /** When each running request began, the oldest first. */
   readonly running: Map<Turn, number> = new Map();
   waiting = 0;

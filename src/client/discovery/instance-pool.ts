@@ -7,7 +7,7 @@ import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf } from "./instance.ts";
 import { type Explain, explainer, RIGHTS } from "./no-instance.ts";
 import type { LookupOptions, ReplicaOptions } from "../replica/replica.ts";
-import type { Feed } from "../replica/feed.ts";
+import type { ReplicaFeedCore } from "../replica/feed.ts";
 import type { FeedOf } from "../replica/registry.ts";
 import { BUDGET_MAX, DOWN_MAX_MS, DOWN_MS, DOWN_RISKY_MS, FORMER_MS, RENEW_MS } from "../retries-and-timeouts.ts";
 import type { ReadOptions } from "../transport.ts";
@@ -30,7 +30,7 @@ export const placeOf = ({ key, url }: Instance): string => key + url;
 
 /** Shared by all callers who ask the same question. */
 export interface Pool {
-  readonly feed: Feed<ServiceEntry[]>;
+  readonly feed: ReplicaFeedCore<ServiceEntry[]>;
   readonly loads: Balancer;
   /** How many retries are left. */
   budget: number;
@@ -67,7 +67,7 @@ export function poolOf(
 }
 
 function newPool(
-  feed: Feed<ServiceEntry[]>,
+  feed: ReplicaFeedCore<ServiceEntry[]>,
   clock: Clock,
   name: string,
   options: PoolOptions,

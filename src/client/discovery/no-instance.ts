@@ -2,7 +2,7 @@
 // requests of its own. They are made only after a call has failed, and the calls of the next seconds share the answer.
 import type { Clock } from "../clock.ts";
 import { within } from "../clock.ts";
-import type { Feed } from "../replica/feed.ts";
+import type { ReplicaFeedCore } from "../replica/feed.ts";
 import { sharedRead } from "../replica/shared-read.ts";
 import { CATCH_UP_MS, REFUSED_AGAIN_MS, RIGHTS_MS } from "../retries-and-timeouts.ts";
 import type { ClientError, ReadOptions } from "../transport.ts";
@@ -42,7 +42,7 @@ export type Explain = (signal?: AbortSignal) => Promise<Why>;
 
 /** Returns the `Explain` of a pool. */
 export function explainer(
-  feed: Feed<ServiceEntry[]>,
+  feed: ReplicaFeedCore<ServiceEntry[]>,
   { now, sleep }: Clock,
   name: string,
   { tag = [], filter, nodeMeta }: ReadOptions & { tag?: string | readonly string[] },

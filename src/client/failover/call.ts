@@ -21,7 +21,7 @@ import { movable, sweep } from "./connections.ts";
 import type { EdgeWindow } from "./edge-window.ts";
 import type { RetryBudget } from "./retry-budget.ts";
 import { type Slot, type Slots, strictUrl } from "./slots.ts";
-import { type Form, judgeError, judgeReply, type Verdict, VERDICT_HEADER } from "./verdict.ts";
+import { type RequestKind, judgeError, judgeReply, type AttemptVerdict, VERDICT_HEADER } from "./verdict.ts";
 import { CLUSTER_HEADER, CLUSTER_PARAM, MISDIRECTED } from "../../types/cluster-pin.ts";
 
 /** What a call sends, and how. */
@@ -39,7 +39,7 @@ export interface Plan {
   /** The path and query below "/v1/". */
   readonly target: string;
   readonly datacenter: string;
-  readonly form: Form;
+  readonly form: RequestKind;
   /** The address, if the call is about one agent. */
   readonly only: Address | undefined;
   /** How long it may go on through failures. */
@@ -50,7 +50,7 @@ export interface Plan {
 
 interface Attempt {
   readonly address: Address;
-  readonly form: Form;
+  readonly form: RequestKind;
   readonly cluster: string;
   readonly sentAt: number;
   readonly isRepeat: boolean;
@@ -68,7 +68,7 @@ const WORKER_CONNECTIONS = 6;
 const UNPIN = 'restart the app if that address is right, or else remove it from addresses and run "proconsul doctor"';
 
 /** Starts at once. It has one timer, for its next attempt. The limit on silence ends it from outside. */
-export class Call implements Carried {
+export class FailoverCall implements Carried {
   readonly reply: Promise<Received>;
   address: string | undefined;
   readonly #plan: Plan;
@@ -78,14 +78,14 @@ export class Call implements Carried {
   /** When a blocking query's wait ends. */
   readonly #waitEndsAt: number | undefined;
   #leaveWindow: (() => void) | undefined;
-  #form: Form;
+  #form: RequestKind;
   #slot: Slot | undefined;
   #cluster = "";
   #restarts = 0;
   /** The last failure that may have written. */
-  #doubt: Verdict | undefined;
+  #doubt: AttemptVerdict | undefined;
   /** The last refusal by another cluster. It tells more than a dead address does. */
-  #foreign: Verdict | undefined;
+  #foreign: AttemptVerdict | undefined;
   /** How often it has been repeated at once at an address that refused it, and since when it has been refused. */
   #misdirected = 0;
   #refusedSince: number | undefined;
@@ -98,7 +98,7 @@ export class Call implements Carried {
   #lastStartAt = Infinity;
   #sweeps: AbortController | undefined;
   #stopTimer: (() => void) | undefined;
-  #settle!: (result: Partial<Verdict>) => void;
+  #settle!: (result: Partial<AttemptVerdict>) => void;
 
   constructor(plan: Plan) {
     this.#plan = plan;
@@ -198,7 +198,7 @@ export class Call implements Carried {
     return strictUrl(address.url, target, (this.#slot ??= this.#plan.slots.take()));
   }
 
-  #judge({ address, form, sentAt }: Attempt, reply: Received): Verdict {
+  #judge({ address, form, sentAt }: Attempt, reply: Received): AttemptVerdict {
     const { method, path, outcomes } = this.#plan.request;
     const { response, text } = reply;
     reply.address = address.url;
@@ -207,7 +207,7 @@ export class Call implements Carried {
     return judgeReply(reply, form, address.isForeign(`${method} ${path}`, response, text?.trim()), outcomes);
   }
 
-  #decide(attempt: Attempt, verdict: Verdict): void {
+  #decide(attempt: Attempt, verdict: AttemptVerdict): void {
     const { list, ready, only } = this.#plan;
     const { address, form } = attempt;
     const { kind, reply } = verdict;
@@ -227,7 +227,7 @@ export class Call implements Carried {
   }
 
   /** After a refusal by an agent outside the call's cluster. Returns true to repeat it there at once, and for free. */
-  #passOver({ address, cluster }: Attempt, verdict: Verdict, isSpent: boolean): boolean {
+  #passOver({ address, cluster }: Attempt, verdict: AttemptVerdict, isSpent: boolean): boolean {
     const { list, clock, only } = this.#plan;
     const reply = verdict.reply!;
     this.#refusedSince ??= clock.now();
@@ -246,7 +246,7 @@ export class Call implements Carried {
   }
 
   /** Every attempt has provably done nothing, so the write may take another key, or none. */
-  #startAgain(address: Address, { kind, reply }: Verdict): void {
+  #startAgain(address: Address, { kind, reply }: AttemptVerdict): void {
     const { clock, datacenter } = this.#plan;
     const { headers } = reply!.response;
     if (kind === "expired") {
@@ -272,7 +272,7 @@ export class Call implements Carried {
   }
 
   /** Plans the attempt after a failed one, or gives up. */
-  #repeat({ address, sentAt, cluster }: Attempt, verdict: Verdict): void {
+  #repeat({ address, sentAt, cluster }: Attempt, verdict: AttemptVerdict): void {
     const { list, clock, retryForMs } = this.#plan;
     const nowMs = clock.now();
     const tookMs = nowMs - sentAt;
@@ -318,7 +318,7 @@ export class Call implements Carried {
     return !!only || this.#lasting >= length || (isBackground && this.#tried.length >= length + SPARE_ATTEMPTS);
   }
 
-  #pause(verdict: Verdict, leastMs = 0): void {
+  #pause(verdict: AttemptVerdict, leastMs = 0): void {
     const { list, budget, clock, retryForMs, isBackground } = this.#plan;
     const doubledMs = PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length);
     const fullMs = Math.max(leastMs, Math.min(doubledMs, HEDGE_MS));
@@ -333,7 +333,7 @@ export class Call implements Carried {
   }
 
   /** Starts no further attempt, but waits for those that run. */
-  #giveUp(verdict: Verdict): void {
+  #giveUp(verdict: AttemptVerdict): void {
     this.#stopTimer?.();
     if (!this.#running.size) this.#end(this.#doubt ?? (verdict.reply ? verdict : (this.#foreign ?? verdict)));
   }
@@ -410,7 +410,7 @@ export class Call implements Carried {
     attempt.over.abort();
   }
 
-  #end(result: Partial<Verdict>): void {
+  #end(result: Partial<AttemptVerdict>): void {
     const [silent] = this.#running;
     this.address = result.address ?? (silent?.address ?? this.#tried.at(-1))?.url;
     this.#stopTimer?.();
@@ -423,14 +423,14 @@ export class Call implements Carried {
   }
 }
 
-const heldBack = (): Verdict => ({
+const heldBack = (): AttemptVerdict => ({
   kind: "down",
   mayHaveWritten: false,
   error: new TimeoutError("no answer to earlier calls, so it was not sent"),
 });
 
 /** Stands for a reply that reads like the call's result, but speaks only of one attempt. */
-const unconfirmed = (): Verdict => ({
+const unconfirmed = (): AttemptVerdict => ({
   kind: "odd",
   mayHaveWritten: true,
   error: new Error("the reply to a repeat lacks X-Proconsul-Idempotency: check that no proxy removes it"),

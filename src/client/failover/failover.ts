@@ -8,7 +8,7 @@ import { urlOf } from "../address.ts";
 import type { Carrier } from "../transport.ts";
 import { type Optional, withDefaults } from "../with-defaults.ts";
 import { AddressList } from "./address-list.ts";
-import { Call } from "./call.ts";
+import { FailoverCall } from "./call.ts";
 import { EdgeWindow } from "./edge-window.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import { Slots } from "./slots.ts";
@@ -82,7 +82,7 @@ export function failoverOf(options: Options): Failover | undefined {
         // Every process must mean the same agent by these, and a `leave` must not go on to the next.
         onlyAt = request.path.startsWith("agent/") ? addresses[0] : undefined,
       }: InLane & { datacenter?: string; onlyAt?: string } = request.options ?? {};
-      return new Call({
+      return new FailoverCall({
         list,
         slots,
         budget,

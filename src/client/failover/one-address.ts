@@ -2,7 +2,7 @@
 // repeat gets an idempotency key, in a form that cannot make it fail. See "One address" in ../DESIGN.md.
 import { isRuntimeFetch, isStream, wasUnsent } from "../call-fetch.ts";
 import { type Clock, systemClock } from "../clock.ts";
-import type { Sender } from "../exchange.ts";
+import type { ExchangeOwner } from "../exchange.ts";
 import { identityOf, processWide, type Sharer } from "../process-wide.ts";
 import type { Carried, Ready, Received } from "../received.ts";
 import { discard } from "../redirects.ts";
@@ -35,11 +35,11 @@ const random = (): number =>
 
 /** Returns the keys of a client with these options. */
 export const keysOf =
-  (client: Sender & Sharer): Keys =>
+  (client: ExchangeOwner & Sharer): Keys =>
   (base, request, limitMs) =>
     isUnsafeToRepeat(request) ? (ready) => withKey(client, base, { request, ready, limitMs }) : undefined;
 
-function withKey(client: Sender & Sharer, base: string, write: Write): Carried {
+function withKey(client: ExchangeOwner & Sharer, base: string, write: Write): Carried {
   const { fetch = globalThis.fetch } = client;
   const address = processWide(client, `keys ${base} ${identityOf(fetch ?? globalThis)}`, () => {
     // Only the command line brings its own class of headers.

@@ -7,7 +7,7 @@ import type { Received } from "../received.ts";
 import type { ClientRequest } from "../transport.ts";
 
 /** A "read" may be repeated as it is, a "keyed" write with its key, and a "plain" one only if it did nothing. */
-export type Form = "read" | "keyed" | "plain";
+export type RequestKind = "read" | "keyed" | "plain";
 
 const TAKES_KEY = /^(DELETE kv\/|PUT (kv\/|txn$|session\/(create$|destroy\/)|catalog\/(de)?register$))/;
 const READS = /^(get|check-)/;
@@ -17,7 +17,7 @@ const BLIND_WRITES = /^(set|set-expiring|expire|delete|delete-tree)$/;
 export const VERDICT_HEADER = "X-Proconsul-Idempotency";
 
 /** The safest form that a request's route has. */
-export function formOf({ method, path, body }: ClientRequest): Form {
+export function formOf({ method, path, body }: ClientRequest): RequestKind {
   if (isStream(body)) return "plain";
   if (method === "GET" || path.startsWith("session/renew/") || (path === "txn" && hasOnly(READS, body))) return "read";
   return TAKES_KEY.test(`${method} ${path}`) ? "keyed" : "plain";
@@ -50,7 +50,7 @@ export function isCrossOrigin(address: string): boolean {
 }
 
 /** The end of one attempt. */
-export interface Verdict {
+export interface AttemptVerdict {
   /**
    * - "final": the store's answer for the key, which speaks for all attempts.
    * - "answer": an agent's answer to this attempt, which may be a refusal.
@@ -72,11 +72,16 @@ export interface Verdict {
 const DOWN = /^(not?-leader|unreachable|disk-full|storage-failed|migrating|shutting-down)/;
 
 /** Judges an attempt that got a reply. */
-export function judgeReply(reply: Received, form: Form, isForeign: boolean, outcomes?: readonly number[]): Verdict {
+export function judgeReply(
+  reply: Received,
+  form: RequestKind,
+  isForeign: boolean,
+  outcomes?: readonly number[],
+): AttemptVerdict {
   const { status, headers } = reply.response;
   const code = codeOf(reply.response);
   const isMisdirected = headers?.get(CLUSTER_HEADER) ? status === MISDIRECTED : code === "no-leader/wrong-server";
-  const kindOf = (): Verdict["kind"] => {
+  const kindOf = (): AttemptVerdict["kind"] => {
     if (form === "keyed") {
       const said = headers?.get(VERDICT_HEADER);
       if (said === "honoured") return "final";
@@ -97,7 +102,7 @@ export function judgeReply(reply: Received, form: Form, isForeign: boolean, outc
 }
 
 /** Judges an attempt that got none. */
-export const judgeError = (error: unknown, url: string): Verdict => ({
+export const judgeError = (error: unknown, url: string): AttemptVerdict => ({
   kind: isOutage(error) ? "down" : "odd",
   mayHaveWritten: !wasUnsent(error, url),
   error,

@@ -1,7 +1,7 @@
 // Reports each followed value that a codec rejects, once. Most programs read only a replica's value, and would not
 // notice that a running copy keeps the old one while a new copy has none.
 import type { Decode } from "../replica/decoder.ts";
-import type { Feed } from "../replica/feed.ts";
+import type { ReplicaFeedCore } from "../replica/feed.ts";
 import type { WireKeyValue } from "./wire.ts";
 
 const NAMED_MAX = 3;
@@ -15,7 +15,7 @@ interface Reported {
 
 /** Adds the reports to `decode`, which must name the entry of each failure. */
 export function reportingRejections<T>(
-  feed: Feed<WireKeyValue[]>,
+  feed: ReplicaFeedCore<WireKeyValue[]>,
   decode: Decode<WireKeyValue[], T>,
   onError: Reported["onError"],
 ): Decode<WireKeyValue[], T> {

@@ -5,14 +5,14 @@ export type Decode<W, T> = (wire: W, before: T, report: (error: unknown, row?: R
 type RowOf<W> = W extends readonly (infer Row)[] ? Row : never;
 
 /** A feed's answers. */
-export interface Answers<W> {
+export interface FeedAnswers<W> {
   latest?: W;
   /** The last one that could be decoded. */
   good?: W;
 }
 
 /** Returns a function that gives the latest value, or the last one that could be decoded and the failure. */
-export function decoder<W, T>(answers: Answers<W>, decode: Decode<W, T>, value: T): () => [T, unknown] {
+export function decoder<W, T>(answers: FeedAnswers<W>, decode: Decode<W, T>, value: T): () => [T, unknown] {
   let decoded: W | undefined;
   let failure: unknown;
   const report = (cause: unknown): unknown => (failure ??= cause);

@@ -4,7 +4,7 @@ import { expiryOf } from "../kv/wire.ts";
 import { DEADLINE_CHECK_MS } from "../retries-and-timeouts.ts";
 
 /** The deadlines in one feed's answer. */
-export interface Deadlines {
+export interface AnswerDeadlines {
   /** Returns the answer without its overdue rows, or itself if it has none. The other members then tell of it. */
   live<W>(answer: W): W;
   /** Whether rows were left out. */
@@ -14,9 +14,9 @@ export interface Deadlines {
 }
 
 /** Returns those of a feed without an answer. Without expiring keys, it never reads the clock. */
-export function deadlines(wall: () => number): Deadlines {
+export function deadlines(wall: () => number): AnswerDeadlines {
   let nextAt = Infinity;
-  const it: Deadlines = {
+  const it: AnswerDeadlines = {
     hasDropped: false,
     live<W>(answer: W) {
       nextAt = Infinity;

@@ -1,16 +1,16 @@
 // Finds a client's feeds by their questions. It holds those that were asked for last. The others live, and are found,
 // for as long as the program holds one of their replicas.
 import { FEEDS_MAX } from "../retries-and-timeouts.ts";
-import type { Feed } from "./feed.ts";
+import type { ReplicaFeedCore } from "./feed.ts";
 
 /** The feeds of one client. */
 export class FeedCache {
   /** The most recently used is last. */
-  readonly recent: Map<string, Feed<unknown>> = new Map();
-  readonly #older = new Map<string, WeakRef<Feed<unknown>>>();
+  readonly recent: Map<string, ReplicaFeedCore<unknown>> = new Map();
+  readonly #older = new Map<string, WeakRef<ReplicaFeedCore<unknown>>>();
 
   /** Returns the feed, and notes that it was asked for. */
-  get(id: string, start: () => Feed<unknown>): Feed<unknown> {
+  get(id: string, start: () => ReplicaFeedCore<unknown>): ReplicaFeedCore<unknown> {
     const { recent } = this;
     const older = this.#older;
     const feed = this.#find(id) ?? start();
@@ -28,13 +28,13 @@ export class FeedCache {
   }
 
   /** Does nothing if another feed has taken its place. */
-  delete(id: string, feed: Feed<unknown>): void {
+  delete(id: string, feed: ReplicaFeedCore<unknown>): void {
     if (this.#find(id) !== feed) return;
     this.recent.delete(id);
     this.#older.delete(id);
   }
 
-  #find(id: string): Feed<unknown> | undefined {
+  #find(id: string): ReplicaFeedCore<unknown> | undefined {
     return this.recent.get(id) ?? this.#older.get(id)?.deref();
   }
 }

@@ -3,8 +3,8 @@ import type { ConnectionBudget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import type { BatchedFeed } from "./refresh-together.ts";
 import type { Lookup, LookupOptions, Replica } from "./replica.ts";
-import type { Answers, Decode } from "./decoder.ts";
-import type { Kept } from "./storage.ts";
+import type { FeedAnswers, Decode } from "./decoder.ts";
+import type { AnswerSlot } from "./storage.ts";
 import type { Read, ReadOptions } from "../transport.ts";
 
 /** How a feed of a list reports the rows that ACLs hide. */
@@ -27,12 +27,12 @@ export type ReadyOptions = LookupOptions & { isUrgent?: boolean };
 export type ChangesOptions = { signal?: AbortSignal; isPassive?: boolean };
 
 /** What a feed knew when its client was closed. */
-export interface FeedState<W> extends Answers<W>, Pick<Lookup<W>, "index" | "source" | "error"> {
+export interface FeedState<W> extends FeedAnswers<W>, Pick<Lookup<W>, "index" | "source" | "error"> {
   confirmedAt: number;
 }
 
 /** A feed, as its watch sees it. */
-export interface Watcher<W> {
+export interface FeedWatcher<W> {
   /** See `WatchTarget`. */
   vet(answer: Read<W>, signal?: AbortSignal): Promise<Read<W>>;
   /** A part of an answer has arrived, for the watch or for a refresh. */
@@ -62,11 +62,11 @@ export interface FeedWatch {
 }
 
 /** The shared part of the replicas of one question. */
-export interface Feed<W> extends BatchedFeed {
+export interface ReplicaFeedCore<W> extends BatchedFeed {
   /** Whether a use starts a watch. */
   readonly background: boolean;
   isWatching(): boolean;
-  readonly watcher: Watcher<W>;
+  readonly watcher: FeedWatcher<W>;
   state(): FeedState<W>;
   /**
    * Returns a new replica, and a function that reads it without starting a refresh. Replicas with the same `codec`
@@ -110,7 +110,7 @@ export interface FeedContext<W> {
   /** Absent if it may not watch. */
   readonly watch?: FeedWatch;
   /** Its slot in the storage. */
-  readonly kept?: Kept;
+  readonly kept?: AnswerSlot;
   readonly hiding?: Hiding<W>;
   readonly initial?: FeedState<W>;
   readonly budget: ConnectionBudget;

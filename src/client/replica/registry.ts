@@ -7,7 +7,7 @@ import type { Query, Read, ReadOptions, Transport } from "../transport.ts";
 import { keepAlive } from "../unref.ts";
 import type { WatchOptions } from "../watch/blocking-watch.ts";
 import { watchTarget } from "../watch/target.ts";
-import type { Feed, Hiding, FeedState } from "./feed.ts";
+import type { ReplicaFeedCore, Hiding, FeedState } from "./feed.ts";
 import { FeedCache } from "./feed-cache.ts";
 import { batches } from "./refresh-together.ts";
 import type { ReplicaOptions } from "./replica.ts";
@@ -27,7 +27,7 @@ export type FeedOf = <W>(
   options: ReplicaOptions & ReadOptions,
   missing?: W,
   hiding?: Hiding<W>,
-) => Feed<W>;
+) => ReplicaFeedCore<W>;
 
 /** The feeds and the watches of one client. */
 export interface Feeds {
@@ -35,7 +35,7 @@ export interface Feeds {
   /** Yields each state of a key, without a replica. It keeps the process alive, until the client is closed. */
   readonly watchKey: <W>(path: string, options: WatchOptions) => AsyncIterable<Read<W[]>>;
   /** Closes them all. Later feeds have their values until the agent answers. */
-  close(closing?: (feed: Feed<unknown>) => unknown): Promise<unknown>;
+  close(closing?: (feed: ReplicaFeedCore<unknown>) => unknown): Promise<unknown>;
 }
 
 /** Returns those of a new client. */
@@ -56,7 +56,10 @@ export function sharedFeeds(
   /** What the feeds knew when the client was closed. */
   let finalStates = new Map<string, FeedState<unknown>>();
 
-  const start = (id: string, ...[path, query, options, missing, hiding]: Parameters<FeedOf>): Feed<unknown> => {
+  const start = (
+    id: string,
+    ...[path, query, options, missing, hiding]: Parameters<FeedOf>
+  ): ReplicaFeedCore<unknown> => {
     const { datacenter, token, consistency = "stale", filter, near, nodeMeta } = options;
     const mayWatch = options.background ?? !isEdgeRuntime();
     const { token: ownToken, ...place } = transport.identity(options);
@@ -72,7 +75,7 @@ export function sharedFeeds(
     };
     const target = { ...watchTarget(transport, path, query, reads, missing), isPinned: options.background };
     const watch = mayWatch ? feedWatch(watching, target, ref) : undefined;
-    const feed: Feed<unknown> = openFeed(target, options, {
+    const feed: ReplicaFeedCore<unknown> = openFeed(target, options, {
       clock,
       hiding,
       budget,
@@ -94,7 +97,7 @@ export function sharedFeeds(
   return {
     feedOf<W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W, hiding?: Hiding<W>) {
       const id = JSON.stringify([path, query, options]);
-      return feeds.get(id, () => start(id, path, query, options, missing, hiding)) as Feed<W>;
+      return feeds.get(id, () => start(id, path, query, options, missing, hiding)) as ReplicaFeedCore<W>;
     },
     async *watchKey(path, options) {
       const over = new AbortController();

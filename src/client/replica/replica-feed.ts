@@ -8,7 +8,7 @@ import type { KeyFields } from "../../types/key-fields.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { inLane, queueAwareSleep } from "../budget/budget.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, type Sleep, within } from "../clock.ts";
-import type { ChangesOptions, Feed, FeedContext, ReadyOptions, Watcher } from "./feed.ts";
+import type { ChangesOptions, ReplicaFeedCore, FeedContext, ReadyOptions, FeedWatcher } from "./feed.ts";
 import { isSameJson } from "../json.ts";
 import { isRefusal } from "../outage.ts";
 import {
@@ -25,7 +25,7 @@ import {
   WAIT_MAX_MS,
 } from "../retries-and-timeouts.ts";
 import type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
-import { type Answers, type Decode, decoder } from "./decoder.ts";
+import { type FeedAnswers, type Decode, decoder } from "./decoder.ts";
 import { deadlines } from "./expiry.ts";
 import { loadingFrom } from "./loading.ts";
 import { LEFT_OUT } from "./refresh-together.ts";
@@ -34,7 +34,7 @@ import type { Read, ReadOptions, ReplicaReadOptions, Via } from "../transport.ts
 import { ClientError } from "../transport.ts";
 import { wakeup } from "../wakeup.ts";
 import { isOutdated, rereads } from "../watch/monotonic-reads.ts";
-import type { Target } from "../watch/target.ts";
+import type { SharedWatchTarget } from "../watch/target.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "a key is dropped at its deadline, by the client's clock" }>;
 
@@ -43,10 +43,10 @@ type Vetted<W> = Read<W> & { isWithheld?: boolean; isBehind?: boolean };
 
 /** Starts a feed. */
 export function openFeed<W>(
-  target: Target<W>,
+  target: SharedWatchTarget<W>,
   { freshMs = FRESH_MS, youngMs = 60_000, timeoutMs: givenMs, consistency = "stale" }: ReplicaOptions & ReadOptions,
   { clock, watch, kept, hiding, initial, budget, onClose, together }: FeedContext<W>,
-): Feed<W> {
+): ReplicaFeedCore<W> {
   const { now, wall, sleep, random } = clock;
   const timeoutMs = givenMs ?? LOOKUP_MS;
   const reading = sharedRead(now, timeoutMs);
@@ -54,7 +54,7 @@ export function openFeed<W>(
   const { wait: change, notify: changed } = wakeup();
   const values = new WeakMap<object, unknown>();
   const expiry = deadlines(wall);
-  const answers: Answers<W> = { latest: expiry.live(initial?.latest), good: initial?.good };
+  const answers: FeedAnswers<W> = { latest: expiry.live(initial?.latest), good: initial?.good };
   /** The first decoder. It sees every answer, also those that nobody looks up. */
   let check: (() => unknown) | undefined;
   let holders = 0;
@@ -238,7 +238,7 @@ export function openFeed<W>(
   };
 
   let isPartlyLoaded = false;
-  const watcher: Watcher<W> = {
+  const watcher: FeedWatcher<W> = {
     vet,
     retryMs: nextPauseMs,
     onError: failed,
@@ -285,7 +285,7 @@ export function openFeed<W>(
       }
     });
 
-  const renew: Feed<W>["renew"] = async (options, ageMs) => {
+  const renew: ReplicaFeedCore<W>["renew"] = async (options, ageMs) => {
     const { signal } = options;
     const seen = ended;
     const mustWait = (): boolean => ended === seen && !isClosed && !signal?.aborted;
@@ -307,7 +307,7 @@ export function openFeed<W>(
     if (watch || !isEdgeRuntime()) await keeping;
   };
 
-  const open: Feed<W>["open"] = <T>(
+  const open: ReplicaFeedCore<W>["open"] = <T>(
     codec: object,
     decode: Decode<W, T>,
     empty: T,

@@ -5,7 +5,7 @@ import { isEdgeRuntime, systemClock } from "../clock.ts";
 import { JOIN_MS, PULSE_LOST_MS, PULSE_LOST_POLLS, PULSE_MS } from "../retries-and-timeouts.ts";
 
 /** At most one read that others wait for. */
-export interface SharedRead {
+export interface SingleFlightRead {
   isRunning(): boolean;
   /** Starts the time of the current read again. */
   extend(): void;
@@ -22,7 +22,7 @@ interface Reading {
 }
 
 /** A read that is older than `timeoutMs` counts as dropped, on any runtime. */
-export function sharedRead(now: () => number, timeoutMs: number): SharedRead {
+export function sharedRead(now: () => number, timeoutMs: number): SingleFlightRead {
   // The pulse shows that the runtime's own timers run, so it does not use the client's clock.
   const { now: realNow, sleep } = systemClock;
   let current: Reading | undefined;

@@ -20,14 +20,14 @@ export interface KeptAnswer {
 }
 
 /** The storage slot for one answer. Both methods reject if the storage fails. */
-export interface Kept {
+export interface AnswerSlot {
   /** Returns null if the slot is empty, or holds the answer to another question. */
   readonly read: () => Promise<KeptAnswer | null>;
   readonly write: (answer: KeptAnswer) => Promise<void>;
 }
 
 /** Returns the storage slot for `question`. The token (`secret`) is hashed into the slot's name. */
-export function kept(storage: ClientStorage, question: string, secret: string): Kept {
+export function kept(storage: ClientStorage, question: string, secret: string): AnswerSlot {
   const name = `proconsul-${hash(`${question}\n${secret}`)}`;
   return {
     async read() {

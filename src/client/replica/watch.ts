@@ -6,29 +6,29 @@ import type { Clock } from "../clock.ts";
 import { isEdgeRuntime } from "../clock.ts";
 import { IDLE_MS, INTERVAL_MS, WAIT_GRACE_MS, WAIT_MS } from "../retries-and-timeouts.ts";
 import type { Lifetimes, Running } from "../watch/lifetimes.ts";
-import type { Source } from "../watch/shared-source.ts";
-import type { Target } from "../watch/target.ts";
+import type { TargetWatchSource } from "../watch/shared-source.ts";
+import type { SharedWatchTarget } from "../watch/target.ts";
 import { namesFirst } from "../watch/wait-on-names.ts";
-import type { Feed, FeedWatch, Watcher } from "./feed.ts";
+import type { ReplicaFeedCore, FeedWatch, FeedWatcher } from "./feed.ts";
 
 /** How requests and watches refer to their feed. */
 export class FeedRef {
-  #target: Pick<WeakRef<Feed<unknown>>, "deref"> | undefined;
+  #target: Pick<WeakRef<ReplicaFeedCore<unknown>>, "deref"> | undefined;
   readonly reload = async (): Promise<unknown> => this.deref()?.reload();
   readonly onProgress = (): void => this.deref()?.watcher.onProgress();
 
-  set(feed: Feed<unknown>, isWeak: boolean): void {
+  set(feed: ReplicaFeedCore<unknown>, isWeak: boolean): void {
     this.#target = isWeak ? new WeakRef(feed) : { deref: () => feed };
   }
 
-  deref(): Feed<unknown> | undefined {
+  deref(): ReplicaFeedCore<unknown> | undefined {
     return this.#target?.deref();
   }
 }
 
 /** What the watches of one client share. */
 export interface Watching {
-  readonly source: Source;
+  readonly source: TargetWatchSource;
   readonly lifetimes: Lifetimes;
   /** Its `sleep` keeps no process alive. */
   readonly clock: Clock;
@@ -43,17 +43,17 @@ export interface Watching {
 }
 
 /** Returns a watch that has not started. */
-export function feedWatch(watching: Watching, target: Target, ref: FeedRef): FeedWatch {
+export function feedWatch(watching: Watching, target: SharedWatchTarget, ref: FeedRef): FeedWatch {
   const { source, lifetimes, clock, watched } = watching;
   const { now, random } = clock;
   const { isPinned } = target;
-  const feed = (): Watcher<unknown> | undefined => ref.deref()?.watcher;
+  const feed = (): FeedWatcher<unknown> | undefined => ref.deref()?.watcher;
   let over: AbortController | undefined;
   let usedAt = now();
   /** A handler may look a replica up and drop it. Its next lookup cannot wait for a watch, so that counts as held. */
   const holds: { weak?: WeakRef<object>; strong?: object } = {};
 
-  const vet: Watcher<unknown>["vet"] = async (answer, signal) => feed()?.vet(answer, signal) ?? answer;
+  const vet: FeedWatcher<unknown>["vet"] = async (answer, signal) => feed()?.vet(answer, signal) ?? answer;
   const polls = namesFirst(target);
   const read: Watched<unknown> = (options) => {
     const wait = `${Math.round(WAIT_MS * (0.9 + 0.2 * random()))}ms`;
@@ -69,8 +69,8 @@ export function feedWatch(watching: Watching, target: Target, ref: FeedRef): Fee
   const follow = async (): Promise<void> => {
     over?.abort();
     const { signal } = (over = new AbortController());
-    const listener = (): Watcher<unknown> | undefined => (signal.aborted ? undefined : feed());
-    const options: Parameters<Source>[1] = {
+    const listener = (): FeedWatcher<unknown> | undefined => (signal.aborted ? undefined : feed());
+    const options: Parameters<TargetWatchSource>[1] = {
       ...clock,
       signal,
       intervalMs: INTERVAL_MS,

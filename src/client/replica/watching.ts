@@ -8,7 +8,7 @@ import type { ReplicaReadOptions, TokenSource, TransportOptions } from "../trans
 import { unrefFetch, unrefSleep } from "../unref.ts";
 import { longPolls, type WatchSource } from "../watch/blocking-watch.ts";
 import { lifetimes } from "../watch/lifetimes.ts";
-import { sharedSource, type Watches } from "../watch/shared-source.ts";
+import { sharedSource, type SharedWatches } from "../watch/shared-source.ts";
 import type { Watching } from "./watch.ts";
 
 /** The options of a client that concern its watches. */
@@ -28,7 +28,7 @@ export function watchingOf(
   const isOwnSource = !watchSource || watchSource === longPolls;
   const sleep = clock.sleep === systemClock.sleep ? unrefSleep : clock.sleep;
   const unrefClock = { ...clock, sleep };
-  const watches = processWide<Watches>(given, `watches ${identityOf(budget)}`, () => ({
+  const watches = processWide<SharedWatches>(given, `watches ${identityOf(budget)}`, () => ({
     groups: new Map(),
     withoutConnection: new Set(),
   }));

@@ -8,16 +8,16 @@ import type { Pool } from "../discovery/instance-pool.ts";
 import { CALL_MS } from "../retries-and-timeouts.ts";
 import { isStream } from "../call-fetch.ts";
 import { stickinessOf } from "./choice.ts";
-import type { Asked } from "./matching.ts";
-import type { Edit, Route, Split } from "./plan.ts";
+import type { MatchedRequest } from "./matching.ts";
+import type { Edit, PlannedRoute, PlannedSplit } from "./plan.ts";
 import { RoutingError } from "./routing-error.ts";
 import { pickerOf } from "./targets.ts";
 
 /** A request and where it goes. The pool has an instance. */
-export interface Call extends Pick<Rules, "visit" | "moveOn"> {
-  readonly asked: Asked;
-  readonly route: Route;
-  readonly split: Split;
+export interface RoutedCall extends Pick<Rules, "visit" | "moveOn"> {
+  readonly asked: MatchedRequest;
+  readonly route: PlannedRoute;
+  readonly split: PlannedSplit;
   readonly pool: Pool;
 }
 
@@ -25,7 +25,7 @@ export interface Call extends Pick<Rules, "visit" | "moveOn"> {
 export async function send(
   fetch: DiscoverOptions["fetch"],
   clock: Clock,
-  { asked, route, split, pool, visit, moveOn }: Call,
+  { asked, route, split, pool, visit, moveOn }: RoutedCall,
   { retries, idempotent, timeoutMs, ...init }: ServiceRequest,
 ): Promise<Response> {
   const { requestMs = Infinity, idleMs = Infinity, retry } = route;
@@ -59,7 +59,7 @@ export async function send(
   return edited(timed(response, clock, readMs), [...split.responseEdits, ...setCookies]);
 }
 
-function pathOf({ rewrite }: Route, { path, search }: Asked): string {
+function pathOf({ rewrite }: PlannedRoute, { path, search }: MatchedRequest): string {
   const sent = rewrite?.(path) ?? path;
   // With "/a" rewritten to "/b/", `fetch` would resolve "/a../c" to "/c".
   if (rewrite && /\/(\.|%2e){2}(\/|$)/i.test(sent))

@@ -1,9 +1,9 @@
 // Chooses a split by its weight, and an instance by the resolver's policy.
 import type { Balancer } from "../discovery/balancer.ts";
 import type { Instance } from "../discovery/instance.ts";
-import type { Asked } from "./matching.ts";
+import type { MatchedRequest } from "./matching.ts";
 import { parameterOf } from "./matching.ts";
-import type { Route } from "./plan.ts";
+import type { PlannedRoute } from "./plan.ts";
 
 /** Picks one of `instances`, which must not be empty. */
 export type Picker = (
@@ -62,8 +62,8 @@ function hash(text: string, seed: number): number {
 
 /** What a request's hash policies select, or "". `cookies` are the Set-Cookie lines of the cookies that it lacked. */
 export function stickinessOf(
-  { hashPolicies }: Route,
-  asked: Asked,
+  { hashPolicies }: PlannedRoute,
+  asked: MatchedRequest,
   random: () => number,
 ): { key: string; cookies: string[] } {
   let key = "";

@@ -9,7 +9,7 @@ import { messageOf, RoutingError } from "./routing-error.ts";
 const STEPS_MAX = 4_000_000;
 
 /** A request, as the rules see it. */
-export interface Asked {
+export interface MatchedRequest {
   readonly method: string;
   /** Encoded, and without the query. */
   readonly path: string;
@@ -22,8 +22,8 @@ export interface Asked {
 }
 
 /** Tests a request. @throws RoutingError if its texts are too long for the patterns. */
-export type Matcher = (asked: Asked) => boolean;
-type TextTest = (text: string, asked: Asked) => boolean;
+export type Matcher = (asked: MatchedRequest) => boolean;
+type TextTest = (text: string, asked: MatchedRequest) => boolean;
 
 let engine: typeof RE2JS | undefined;
 
@@ -33,7 +33,7 @@ export async function loadEngine(): Promise<void> {
 }
 
 /** The request that `fetch` will send: the path has no dot segments and no fragment, and is encoded. */
-export function askedOf(service: string, path: string, method: string, headers: Headers): Asked {
+export function askedOf(service: string, path: string, method: string, headers: Headers): MatchedRequest {
   const { pathname, search } = new URL(`http://service${path}`);
   let all: Map<string, string> | undefined;
   const host = headers.get("host") ?? service;
@@ -48,7 +48,7 @@ export function askedOf(service: string, path: string, method: string, headers: 
 }
 
 /** The first value of a query parameter. Nothing is decoded. */
-export function parameterOf({ search }: Asked, name: string): string | undefined {
+export function parameterOf({ search }: MatchedRequest, name: string): string | undefined {
   for (const pair of search.slice(1).split("&")) {
     if (pair === name) return "";
     if (pair.startsWith(`${name}=`)) return pair.slice(name.length + 1);
@@ -109,7 +109,7 @@ export function matcherOf(match: RouteMatch, warn: (message: string) => void): M
   };
 }
 
-function isWholeMatch(pattern: RE2JS, text: string, asked: Asked): boolean {
+function isWholeMatch(pattern: RE2JS, text: string, asked: MatchedRequest): boolean {
   asked.steps += pattern.programSize() * text.length;
   if (asked.steps > STEPS_MAX)
     throw new RoutingError(`a text of ${text.length} characters is too long for the routes' regular expressions`);

@@ -27,7 +27,7 @@ const NEEDS_MESH = "cannot work without connect.enabled";
 export type Edit = (headers: Headers) => void;
 
 /** One share of a route's requests. */
-export interface Split {
+export interface PlannedSplit {
   readonly weight: number;
   /** The first that has a healthy instance gets the request. */
   readonly targets: readonly ChainTarget[];
@@ -37,10 +37,10 @@ export interface Split {
 }
 
 /** What happens to the requests that match. */
-export interface Route {
+export interface PlannedRoute {
   readonly matches: Matcher;
   /** Only those with a weight. */
-  readonly splits: readonly Split[];
+  readonly splits: readonly PlannedSplit[];
   readonly hashPolicies: NonNullable<ChainLoadBalancer["HashPolicies"]>;
   readonly rewrite: ((path: string) => string) | undefined;
   /** Infinity if the route turns the timeout off. */
@@ -52,9 +52,9 @@ export interface Route {
 /** All that a chain says. */
 export interface RoutingPlan {
   readonly datacenter: string;
-  readonly routes: readonly Route[];
+  readonly routes: readonly PlannedRoute[];
   /** The first route without conditions. */
-  readonly fallback: Route;
+  readonly fallback: PlannedRoute;
   readonly hasPatterns: boolean;
   /** What is not obeyed as written. */
   readonly warnings: ReadonlySet<string>;
@@ -82,7 +82,7 @@ export function planOf({ Chain: chain, Ignored }: ChainReply, onWarning: Warn): 
   return {
     datacenter: chain.Datacenter,
     routes,
-    fallback: routes[matches.findIndex(matchesAll)] as Route,
+    fallback: routes[matches.findIndex(matchesAll)] as PlannedRoute,
     hasPatterns: matches.some((match) => patternsOf(match).length),
     warnings,
   };
@@ -91,10 +91,16 @@ export function planOf({ Chain: chain, Ignored }: ChainReply, onWarning: Warn): 
 const matchesAll = ({ PathPrefix = "/", PathExact, PathRegex, Header, QueryParam, Methods }: RouteMatch): boolean =>
   PathPrefix === "/" && !(PathExact || PathRegex || Header?.length || QueryParam?.length || Methods?.length);
 
-function routeOf(chain: DiscoveryChain, route: ServiceRoute, next: ChainNode, warn: Warn, warnOfRoute: Warn): Route {
+function routeOf(
+  chain: DiscoveryChain,
+  route: ServiceRoute,
+  next: ChainNode,
+  warn: Warn,
+  warnOfRoute: Warn,
+): PlannedRoute {
   const match = route.Match?.HTTP ?? {};
   const destination = route.Destination ?? {};
-  const splitOf = (weight: number, node: ResolverNode, own: HeaderEdits = {}): Split => {
+  const splitOf = (weight: number, node: ResolverNode, own: HeaderEdits = {}): PlannedSplit => {
     // The route's edits come last, so they win.
     const edits = (field: keyof HeaderEdits): Edit[] =>
       [own[field], destination[field]].flatMap((changes) => editsOf(changes ?? {}, warnOfRoute));
@@ -150,7 +156,10 @@ function timeoutMs(given: string | number | undefined): number | undefined {
   return ms < 0 || ms > TIMER_MS_MAX ? Infinity : ms || undefined;
 }
 
-function rewriteOf({ PathExact, PathPrefix }: RouteMatch, { PrefixRewrite }: RouteDestination): Route["rewrite"] {
+function rewriteOf(
+  { PathExact, PathPrefix }: RouteMatch,
+  { PrefixRewrite }: RouteDestination,
+): PlannedRoute["rewrite"] {
   if (!PrefixRewrite) return undefined;
   const { length } = PathExact || PathPrefix || "/";
   // A rewrite to the root does not double the slash.

@@ -16,9 +16,9 @@ import type { ChainReply } from "./chain-transport.ts";
 import { CHAINS } from "./chain-transport.ts";
 import { weighted } from "./choice.ts";
 import { askedOf, loadEngine } from "./matching.ts";
-import type { RoutingPlan, Split } from "./plan.ts";
+import type { RoutingPlan, PlannedSplit } from "./plan.ts";
 import { mayBeSkipped, Router } from "./router.ts";
-import type { Target } from "./targets.ts";
+import type { RoutingTarget } from "./targets.ts";
 import { pickerOf } from "./targets.ts";
 
 /**
@@ -167,7 +167,11 @@ function routedDiscovery(
 }
 
 /** Finds a split's target in memory, and returns all that it has looked at. Without `options`, refreshes nothing. */
-function walk(router: Router, split: Split, options?: LookupOptions): { seen: Instances[]; target?: Target } {
+function walk(
+  router: Router,
+  split: PlannedSplit,
+  options?: LookupOptions,
+): { seen: Instances[]; target?: RoutingTarget } {
   const seen: Instances[] = [];
   for (const given of split.targets.filter(({ Peer }) => !Peer)) {
     const target = router.target(given);

@@ -6,15 +6,15 @@ import { within } from "../clock.ts";
 import type { Pool, Visit } from "../discovery/instance-pool.ts";
 import { noInstance, RIGHTS } from "../discovery/no-instance.ts";
 import type { Lookup, LookupOptions, Replica } from "../replica/replica.ts";
-import type { ChangesOptions, Feed, ReadyOptions } from "../replica/feed.ts";
+import type { ChangesOptions, ReplicaFeedCore, ReadyOptions } from "../replica/feed.ts";
 import type { FeedOf } from "../replica/registry.ts";
 import { RENEW_MS } from "../retries-and-timeouts.ts";
 import { type Wakeup, wakeup } from "../wakeup.ts";
 import type { ChainReply } from "./chain-transport.ts";
-import type { RoutingPlan, Route, Split } from "./plan.ts";
+import type { RoutingPlan, PlannedRoute, PlannedSplit } from "./plan.ts";
 import { planOf } from "./plan.ts";
 import { messageOf, RoutingError } from "./routing-error.ts";
-import type { SharedOptions, Target } from "./targets.ts";
+import type { SharedOptions, RoutingTarget } from "./targets.ts";
 import { openTarget, targetKey } from "./targets.ts";
 
 /** With watches, this many targets are loaded before a request needs them. With Consul, each takes a connection. */
@@ -33,17 +33,17 @@ export class Router {
   readonly peek: () => Lookup<RoutingPlan | null>;
   /** Notified at each change that a watch brings. */
   readonly change: Wakeup = wakeup();
-  readonly targets: Map<string, Target> = new Map();
+  readonly targets: Map<string, RoutingTarget> = new Map();
   /** The number of open `Discovery` objects. */
   holders = 0;
   isClosed = false;
-  readonly #open: (target: ChainTarget, isRemote: boolean) => Target;
+  readonly #open: (target: ChainTarget, isRemote: boolean) => RoutingTarget;
   #plan: RoutingPlan | null = null;
-  readonly #feed: Feed<ChainReply>;
+  readonly #feed: ReplicaFeedCore<ChainReply>;
   readonly #clock: Clock;
-  readonly #aheadAt = new WeakMap<Route, number>();
+  readonly #aheadAt = new WeakMap<PlannedRoute, number>();
 
-  constructor(feedOf: FeedOf, clock: Clock, feed: Feed<ChainReply>, name: string, options: SharedOptions) {
+  constructor(feedOf: FeedOf, clock: Clock, feed: ReplicaFeedCore<ChainReply>, name: string, options: SharedOptions) {
     this.name = name;
     this.#feed = feed;
     this.#clock = clock;
@@ -79,7 +79,7 @@ export class Router {
   }
 
   /** A target of the current plan. The first call opens its replica. */
-  target(given: ChainTarget): Target {
+  target(given: ChainTarget): RoutingTarget {
     const key = targetKey(given);
     let target = this.targets.get(key);
     if (!target) {
@@ -93,16 +93,16 @@ export class Router {
    * Without watches, loads a route's other targets, so that a rare split and a failover are in memory in an outage.
    * Returns what the request must wait for. Never rejects.
    */
-  refreshAhead(route: Route, { signal, waitUntil }: LookupOptions): Promise<unknown> | undefined {
+  refreshAhead(route: PlannedRoute, { signal, waitUntil }: LookupOptions): Promise<unknown> | undefined {
     const { now, sleep } = this.#clock;
     if (!waitUntil && (this.#feed.background || now() - (this.#aheadAt.get(route) ?? -Infinity) < AHEAD_EVERY_MS))
       return undefined;
     const splits = route.splits.slice(0, REFRESHED_AHEAD_MAX);
-    const own = (all: ChainTarget[]): Target[] =>
+    const own = (all: ChainTarget[]): RoutingTarget[] =>
       [...new Set(all)].flatMap((each) => (each.Peer ? [] : this.target(each))).slice(0, REFRESHED_AHEAD_MAX);
     const firsts = own(splits.flatMap(({ targets }) => targets.slice(0, 1)));
     const failovers = own(splits.flatMap(({ targets }) => targets.slice(1)));
-    const standBy = (targets: Target[], inner?: AbortSignal): Promise<unknown>[] =>
+    const standBy = (targets: RoutingTarget[], inner?: AbortSignal): Promise<unknown>[] =>
       targets.flatMap(({ pool }) => pool.feed.standBy(inner) ?? []);
     if (waitUntil) {
       for (const { replica, pool } of firsts) if (!pool.feed.isPausing()) replica.lookup({ waitUntil });
@@ -119,7 +119,7 @@ export class Router {
    * loaded only if those before it have none. For a `visit`, instances that are down or tried are a last resort.
    * @throws NoInstanceError if all are known to be empty, RoutingError if one is unknown, or the signal's reason
    */
-  async resolve(plan: RoutingPlan, split: Split, options: ReadyOptions, visit?: Visit): Promise<Pool | null> {
+  async resolve(plan: RoutingPlan, split: PlannedSplit, options: ReadyOptions, visit?: Visit): Promise<Pool | null> {
     const unread: [ChainTarget, unknown][] = [];
     const own = split.targets.filter(({ Peer }) => !Peer);
     let mayLearnMore = !!options.waitUntil;
@@ -176,13 +176,13 @@ export class Router {
    */
   async moveOn(
     plan: RoutingPlan,
-    split: Split,
+    split: PlannedSplit,
     from: Pool,
     options: LookupOptions,
     visit: Visit,
   ): Promise<Pool | null> {
     const targets = split.targets.flatMap((given) => (given.Peer ? [] : this.target(given)));
-    const renew = (some: Target[], signal?: AbortSignal): Promise<unknown> =>
+    const renew = (some: RoutingTarget[], signal?: AbortSignal): Promise<unknown> =>
       Promise.all(some.map(({ pool }) => pool.renew({ ...options, signal })));
     if (targets.some(({ pool }) => pool.has(visit, true))) {
       // Another instance is at hand, so the servers must not hold the request up.
@@ -230,7 +230,7 @@ export class Router {
 }
 
 /** Whether a target that cannot be read is passed over. Trouble with the local servers is no reason to fail over. */
-export const mayBeSkipped = ({ datacenter }: RoutingPlan, { targets }: Split, target: ChainTarget): boolean =>
+export const mayBeSkipped = ({ datacenter }: RoutingPlan, { targets }: PlannedSplit, target: ChainTarget): boolean =>
   target !== targets[0] || target.Datacenter !== datacenter;
 
 const unreadable = ({ ID }: ChainTarget, cause: unknown): RoutingError =>

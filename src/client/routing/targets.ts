@@ -16,7 +16,7 @@ import { picker } from "./choice.ts";
 export type SharedOptions = Omit<DiscoverOptions, "fetch" | "waitUntil">;
 
 /** One target in memory. */
-export interface Target {
+export interface RoutingTarget {
   readonly pool: Pool;
   readonly replica: Replica<readonly Instance[]>;
   peek(): Lookup<readonly Instance[]>;
@@ -37,7 +37,7 @@ export function openTarget(
   { Service, Datacenter, Subset }: ChainTarget,
   isRemote: boolean,
   given: SharedOptions,
-): Target {
+): RoutingTarget {
   const options: SharedOptions = {
     ...given,
     ...(isRemote && { datacenter: Datacenter, addressTag: given.addressTag ?? "wan" }),

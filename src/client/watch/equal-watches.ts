@@ -8,10 +8,10 @@ export type News =
   | { answer?: undefined; error: unknown; pauseMs: number };
 
 /** One of them. */
-export interface Watch {
+export interface EqualWatch {
   tell(news: News): void;
   /** Starts to ask the agent, and returns the function that ends that. */
-  connect(tell: Watch["tell"]): () => void;
+  connect(tell: EqualWatch["tell"]): () => void;
   /** From now on it listens to a newer one. */
   onRelieved(): void;
   /** Set while it is connected. */
@@ -19,8 +19,8 @@ export interface Watch {
 }
 
 /** Adds a watch to its equals, of which the newest is last. Returns the function that removes it. */
-export function joinEquals(equals: Watch[], watch: Watch): () => void {
-  const connect = (own: Watch): void => {
+export function joinEquals(equals: EqualWatch[], watch: EqualWatch): () => void {
+  const connect = (own: EqualWatch): void => {
     own.disconnect = own.connect((news) => {
       const place = equals.indexOf(own);
       own.tell(news);

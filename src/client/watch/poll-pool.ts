@@ -17,10 +17,10 @@ import {
 import type { ClientError, Read, ReadOptions } from "../transport.ts";
 import { wakeup, type Wakeup } from "../wakeup.ts";
 import type { Reserve } from "../budget/budget.ts";
-import type { Target } from "./target.ts";
+import type { SharedWatchTarget } from "./target.ts";
 
 /** Polls a target until the signal aborts. The answers go to `onAnswer`. */
-export type Poll = (target: Target, options: WatchOptions & { signal: AbortSignal }) => Promise<void>;
+export type Poll = (target: SharedWatchTarget, options: WatchOptions & { signal: AbortSignal }) => Promise<void>;
 
 /** One blocking query for the names in a folder. Its index moves with each change of a key there. */
 interface Folder extends Wakeup {
@@ -51,7 +51,7 @@ export function pollPool(
     return isEarly && answer.index === options.index ? read({ signal: options.signal }) : answer;
   };
 
-  const openFolder = (target: Target, path: string): Folder | undefined => {
+  const openFolder = (target: SharedWatchTarget, path: string): Folder | undefined => {
     const release = reserve(FOLDER_CONNECTIONS_MAX);
     if (!release) return;
     const over = new AbortController();
@@ -127,7 +127,7 @@ export function pollPool(
   };
 }
 
-function limitFor({ isPinned, path }: Target): number {
+function limitFor({ isPinned, path }: SharedWatchTarget): number {
   // At the edge, a request may end without releasing its connections, so the count is too high.
   if (isPinned) return isEdgeRuntime() ? Infinity : PINNED_CONNECTIONS_MAX;
   return path.startsWith("kv/") ? KEY_CONNECTIONS_MAX : CONNECTIONS_MAX;

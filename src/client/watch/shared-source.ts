@@ -7,40 +7,40 @@ import { BACKLOG_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
 import type { Read } from "../transport.ts";
 import { wakeup } from "../wakeup.ts";
 import type { Reserve } from "../budget/budget.ts";
-import { joinEquals, type News, type Watch } from "./equal-watches.ts";
+import { joinEquals, type News, type EqualWatch } from "./equal-watches.ts";
 import { type Poll, pollPool } from "./poll-pool.ts";
 import { emptyRows } from "./rows.ts";
-import type { Member } from "./stream.ts";
+import type { StreamedWatch } from "./stream.ts";
 import { type StreamPool, streamPool } from "./stream-pool.ts";
-import type { Target } from "./target.ts";
+import type { SharedWatchTarget } from "./target.ts";
 import { quietResumes } from "./watch-stream.ts";
 
 type Options = WatchOptions & { sleep: Sleep; random?: () => number };
 
 /** A `WatchSource` for the client's own targets. */
-export type Source = <T>(target: Target<T>, options: Options) => AsyncIterable<Read<T>>;
+export type TargetWatchSource = <T>(target: SharedWatchTarget<T>, options: Options) => AsyncIterable<Read<T>>;
 
 interface Group {
   readonly streams: StreamPool;
   readonly poll: Poll;
   /** By their question. */
-  readonly watches: Map<unknown, Watch[]>;
+  readonly watches: Map<unknown, EqualWatch[]>;
 }
 
 /** The watches of a process at one agent. Those of one group may share connections. */
-export interface Watches {
+export interface SharedWatches {
   readonly groups: Map<unknown, Group>;
   readonly withoutConnection: Set<object>;
 }
 
 /** Returns the source of one client. @param sender is equal for clients whose watches may be in one group */
 export function sharedSource(
-  { groups, withoutConnection }: Watches,
+  { groups, withoutConnection }: SharedWatches,
   sender: () => string,
   reserve: Reserve,
   mayStream: boolean,
-): Source {
-  return async function* changes<T>(target: Target<T>, options: Options) {
+): TargetWatchSource {
+  return async function* changes<T>(target: SharedWatchTarget<T>, options: Options) {
     const { sleep, now, random } = options;
     const backoff = (failures: number): number => backoffMs(failures, random);
     const { retryMs = backoff } = options;
@@ -51,7 +51,7 @@ export function sharedSource(
     const group = groups.get(key) ?? {
       streams: streamPool(reserve, sleep, isShared ? backoff : retryMs),
       poll: pollPool(withoutConnection, reserve, sleep, now),
-      watches: new Map<unknown, Watch[]>(),
+      watches: new Map<unknown, EqualWatch[]>(),
     };
     groups.set(key, group);
     // Only a replica, which vets its answers, may miss a state when another watch takes over.
@@ -112,7 +112,7 @@ export function sharedSource(
 /** Starts a watch in its group. Returns the function that ends it. */
 function join(
   { streams, poll }: Group,
-  target: Target,
+  target: SharedWatchTarget,
   mayStream: boolean,
   options: Options,
   tell: (news: News) => void,
@@ -129,7 +129,7 @@ function join(
     if (hasFailed) streams.retry();
     hasFailed = false;
   };
-  const member: Member = {
+  const member: StreamedWatch = {
     target,
     rows: (target.rows ??= emptyRows()),
     onAnswer(answer) {

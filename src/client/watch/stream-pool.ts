@@ -15,21 +15,21 @@ import {
 } from "../retries-and-timeouts.ts";
 import type { ClientError } from "../transport.ts";
 import type { Reserve } from "../budget/budget.ts";
-import { type Member, runStream, type Stream } from "./stream.ts";
+import { type StreamedWatch, runStream, type WatchConnection } from "./stream.ts";
 
 /** The streams of one group. */
 export interface StreamPool {
-  add(member: Member): void;
-  remove(member: Member): void;
+  add(member: StreamedWatch): void;
+  remove(member: StreamedWatch): void;
   /** Tries again to give the refused watches a stream. */
   retry(): void;
 }
 
 /** @param retryMs gives the pause after that many failures in a row */
 export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: number) => number): StreamPool {
-  const pending = new Set<Member>();
-  const streams = new Set<Stream>();
-  const refused = new Set<Member>();
+  const pending = new Set<StreamedWatch>();
+  const streams = new Set<WatchConnection>();
+  const refused = new Set<StreamedWatch>();
   /** How many watches the agent and its proxies take in one stream. */
   let most = STREAM_WATCHES_MAX;
   /** Whether a refusal was about the size. Otherwise `most` only holds until the pending watches are placed. */
@@ -49,13 +49,13 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
     return timer;
   };
 
-  const dissolve = (stream: Stream): void => {
+  const dissolve = (stream: WatchConnection): void => {
     streams.delete(stream);
     stream.over.abort();
     for (const member of stream.members) pending.add(member);
   };
 
-  const detach = (member: Member): void => {
+  const detach = (member: StreamedWatch): void => {
     pending.delete(member);
     for (const stream of streams) {
       stream.loading.delete(member);
@@ -66,7 +66,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
     void openPending();
   };
 
-  const refuse = (member: Member): void => {
+  const refuse = (member: StreamedWatch): void => {
     detach(member);
     if (!refused.size) retryPause = after(Math.min(STREAM_AGAIN_MS * 2 ** retries++, FEATURE_AGAIN_MAX_MS), retry);
     refused.add(member);
@@ -89,7 +89,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
     void openPending();
   };
 
-  const failed = (error: unknown, { named, members, loading }: Stream): void => {
+  const failed = (error: unknown, { named, members, loading }: WatchConnection): void => {
     const { status = 0 } = Object(error) as Partial<ClientError>;
     const isBadRequest = status >= 400 && status < 500 && ![404, 408, 429].includes(status);
     wasTooLarge ||= status === 414 || status === 431 || (status === 400 && named.length > SMALL_STREAM_WATCHES);
@@ -117,7 +117,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
   };
 
   /** Small streams are merged and large ones left alone, so that adding many watches one by one stays cheap. */
-  const nextMembers = (): Member[] => {
+  const nextMembers = (): StreamedWatch[] => {
     for (const stream of [...streams].sort((one, other) => one.members.size - other.members.size)) {
       const { size } = stream.members;
       const isSmall = size <= Math.max(SMALL_STREAM_WATCHES, pending.size * MERGE_FACTOR);
@@ -128,14 +128,14 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
   };
 
   /** Resolves when the stream's first message is arriving, or at its end. */
-  const open = (named: Member[], release: () => void): Promise<void> =>
+  const open = (named: StreamedWatch[], release: () => void): Promise<void> =>
     new Promise((resolve) => {
       const stream = { named, members: new Set(named), loading: new Set(named), over: new AbortController() };
       let isOpen = false;
       streams.add(stream);
       stream.over.signal.addEventListener("abort", release);
       for (const member of named) pending.delete(member);
-      const onMessage = (member?: Member): void => {
+      const onMessage = (member?: StreamedWatch): void => {
         if (!isOpen) failures = errorReplies = 0;
         isOpen = true;
         if (member) refuse(member);
@@ -190,8 +190,9 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
 }
 
 /** The first members that fit in one URL, and at least one. */
-function fitting(members: Member[], most: number): Member[] {
+function fitting(members: StreamedWatch[], most: number): StreamedWatch[] {
   let chars = 0;
-  const fits = ({ target }: Member): boolean => (chars += encodeURIComponent(target.name).length) < STREAM_CHARS_MAX;
+  const fits = ({ target }: StreamedWatch): boolean =>
+    (chars += encodeURIComponent(target.name).length) < STREAM_CHARS_MAX;
   return members.slice(0, most).filter((member, place) => fits(member) || !place);
 }

@@ -4,14 +4,14 @@ import { within } from "../clock.ts";
 import { FIRST_MS, SILENT_MS } from "../retries-and-timeouts.ts";
 import { ClientError, type Read, readMeta } from "../transport.ts";
 import { canUnpack, type ReadPiece } from "./frames.ts";
-import { ENDED, type Message, messagesOf } from "./watch-stream.ts";
-import type { Rows } from "./rows.ts";
-import type { Target } from "./target.ts";
+import { ENDED, type StreamMessage, messagesOf } from "./watch-stream.ts";
+import type { ReceivedRows } from "./rows.ts";
+import type { SharedWatchTarget } from "./target.ts";
 
 /** A watch, as its streams see it. */
-export interface Member {
-  readonly target: Target;
-  readonly rows: Rows;
+export interface StreamedWatch {
+  readonly target: SharedWatchTarget;
+  readonly rows: ReceivedRows;
   onAnswer(answer: Read<unknown>): void;
   onError(error: unknown, pauseMs: number): void;
   /** It gets no stream for now, and must poll until its next `onAnswer`. */
@@ -22,13 +22,13 @@ export interface Member {
 }
 
 /** One connection. */
-export interface Stream {
+export interface WatchConnection {
   /** Those that its request names. */
-  readonly named: readonly Member[];
+  readonly named: readonly StreamedWatch[];
   /** Those of them that still listen. */
-  readonly members: Set<Member>;
+  readonly members: Set<StreamedWatch>;
   /** Those of them that it has not brought up to date yet. */
-  readonly loading: Set<Member>;
+  readonly loading: Set<StreamedWatch>;
   readonly over: AbortController;
 }
 
@@ -39,9 +39,9 @@ export interface Stream {
  * @throws why it has ended
  */
 export async function runStream(
-  { named, members, loading, over }: Stream,
+  { named, members, loading, over }: WatchConnection,
   sleep: Sleep,
-  onMessage: (refused?: Member) => void,
+  onMessage: (refused?: StreamedWatch) => void,
   onProgress: () => void,
 ): Promise<void> {
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>): Promise<T> =>
@@ -50,7 +50,7 @@ export async function runStream(
   const { headers, body } = await inTime((signal) => request(named, [...places.keys()], signal));
   const reader = body?.getReader();
   const meta = { ...readMeta(headers), knownLeader: true };
-  const tell = (member: Member, message: Partial<Message>): void => {
+  const tell = (member: StreamedWatch, message: Partial<StreamMessage>): void => {
     const answer = member.rows.apply(message);
     if (!answer) return;
     loading.delete(member);
@@ -100,7 +100,7 @@ export async function runStream(
 }
 
 /** An agent wants different names, so equal ones get a parameter that it ignores. */
-function placesByName(members: readonly Member[]): Map<string, number> {
+function placesByName(members: readonly StreamedWatch[]): Map<string, number> {
   const places = new Map<string, number>();
   for (const [place, { target }] of members.entries()) {
     const { name } = target;
@@ -109,8 +109,8 @@ function placesByName(members: readonly Member[]): Map<string, number> {
   return places;
 }
 
-function request(members: readonly Member[], of: string[], signal: AbortSignal): Promise<Response> {
-  const [first] = members as [Member];
+function request(members: readonly StreamedWatch[], of: string[], signal: AbortSignal): Promise<Response> {
+  const [first] = members as [StreamedWatch];
   const gzip = canUnpack();
   if (members.length === 1) return first.target.stream!(first.rows.since, signal, gzip);
   let lastRest: string | undefined;

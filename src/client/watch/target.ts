@@ -3,10 +3,10 @@ import type { WatchTarget } from "./blocking-watch.ts";
 import { inLane } from "../budget/budget.ts";
 import type { Query, Read, ReplicaReadOptions, Transport } from "../transport.ts";
 import { queryString } from "../transport.ts";
-import type { Rows } from "./rows.ts";
+import type { ReceivedRows } from "./rows.ts";
 
 /** A `WatchTarget`, with what it needs to share connections. */
-export interface Target<T = unknown> extends WatchTarget<T> {
+export interface SharedWatchTarget<T = unknown> extends WatchTarget<T> {
   /** The agent's. */
   readonly address: string;
   /** Its path and its own parameters. */
@@ -22,7 +22,7 @@ export interface Target<T = unknown> extends WatchTarget<T> {
   /** A program's own source reads the bytes itself, so only ours asks for `gzip`. */
   stream?(since: string, signal: AbortSignal, gzip?: boolean): Promise<Response>;
   /** Set by its first watch, so that a later one resumes. */
-  rows?: Rows;
+  rows?: ReceivedRows;
   /** Reads another path with the same datacenter, token and consistency. A 404 gives null. */
   ask(path: string, options: ReplicaReadOptions, query?: Query): Promise<Read<unknown>>;
   /** Opens a stream of several watches in the same way. */
@@ -36,7 +36,7 @@ export function watchTarget<T>(
   query: Query,
   reads: ReplicaReadOptions,
   missing: T | undefined,
-): Target<T> {
+): SharedWatchTarget<T> {
   const { datacenter, token, consistency, background, reload, onProgress, filter, nodeMeta, near } = reads;
   const common = { datacenter, token, consistency, background };
   // A stream has its own limits on silence.

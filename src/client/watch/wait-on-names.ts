@@ -2,7 +2,7 @@
 // have the same index and show the same permissions, and reads the values only after a change.
 import { LARGE_KEYS_CHARS } from "../retries-and-timeouts.ts";
 import type { ClientError, Read, ReplicaReadOptions } from "../transport.ts";
-import type { Target } from "./target.ts";
+import type { SharedWatchTarget } from "./target.ts";
 
 type Entry = { Key: string; Value?: string | null };
 
@@ -20,7 +20,7 @@ function isLarge(entries: Entry[]): boolean {
 }
 
 /** Anything but large keys is read as usual. */
-export function namesFirst(target: Target): NamesFirst {
+export function namesFirst(target: SharedWatchTarget): NamesFirst {
   const { path, name, reload } = target;
   // A single key may be the prefix of a whole tree.
   const separator = /[?&]recurse/.test(name) ? undefined : "/";

@@ -4,7 +4,7 @@ import { RESUMED_MS } from "../retries-and-timeouts.ts";
 import { type ReadPiece, unpacked } from "./frames.ts";
 
 /** One message of a stream. */
-export interface Message {
+export interface StreamMessage {
   Event: "state" | "change" | "progress" | "compacted" | "failed" | "end";
   ID: string;
   /** In a stream of several watches, the one that it belongs to. */
@@ -35,7 +35,7 @@ export function quietResumes(now: () => number): () => boolean {
 }
 
 /** Parses the stream into messages. A keep-alive comment yields an empty message. */
-export async function* messagesOf(read: ReadPiece): AsyncGenerator<Partial<Message>, void, undefined> {
+export async function* messagesOf(read: ReadPiece): AsyncGenerator<Partial<StreamMessage>, void, undefined> {
   const decoder = new TextDecoder();
   let text = "";
   let last = "";
@@ -50,7 +50,7 @@ export async function* messagesOf(read: ReadPiece): AsyncGenerator<Partial<Messa
     text = blocks.pop() as string;
     for (const block of blocks) {
       const data = /^data: (.*)$/m.exec(block)?.[1];
-      const message: Partial<Message & { Code: string }> = data ? (parseJson(data) as Message) : {};
+      const message: Partial<StreamMessage & { Code: string }> = data ? (parseJson(data) as StreamMessage) : {};
       // An agent that stops is no error, so this counts as the end of the body.
       if (message.Event === "end" && message.Code === "shutting-down") return;
       yield message;

@@ -6,7 +6,7 @@ import { formatIp } from "../../util/ip-address.ts";
 import { findPrivateIp } from "./find-address.ts";
 import { attributeOf, moved } from "./interface-attributes.ts";
 import { InterfaceList } from "./interface-list.ts";
-import { type Candidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";
+import { type InterfaceCandidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";
 import { templateFunctions } from "./template-functions.ts";
 import { type TemplateFunction, TemplateRun, type Value, wrongArguments } from "./template-run.ts";
 import { AddressTemplateError, parseTemplate } from "./template-syntax.ts";
@@ -106,7 +106,7 @@ function attr([attribute, of, ...more]: readonly Value[]): string {
   return each === undefined ? "" : attributeOf(attribute, each);
 }
 
-function isPrivate(each: Candidate): boolean {
+function isPrivate(each: InterfaceCandidate): boolean {
   return isInRfc(6890, each.ip) === true;
 }
 
@@ -129,7 +129,7 @@ function offset(count: number, list: InterfaceList): InterfaceList {
 
 /** Drops consecutive duplicates. */
 function unique(attribute: string, list: InterfaceList): InterfaceList {
-  const of = (each: Candidate | undefined): string | null => (each ? attributeOf(attribute, each) : null);
+  const of = (each: InterfaceCandidate | undefined): string | null => (each ? attributeOf(attribute, each) : null);
   return list.filter((each, at) => of(each) !== of(list.items[at - 1]));
 }
 

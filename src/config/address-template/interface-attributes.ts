@@ -1,7 +1,7 @@
 // Address attributes (`attr`, `join`) and address arithmetic (`math`) for templates.
 import { formatIp, type IpAddress, maskIp } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
-import type { Candidate } from "./network-interface.ts";
+import type { InterfaceCandidate } from "./network-interface.ts";
 import { AddressTemplateError } from "./template-syntax.ts";
 
 /** Formats an address as `10.0.0.1/24`. The prefix is omitted for a single-address network. */
@@ -10,7 +10,7 @@ export function addressString(ip: IpAddress, prefixBits: number): string {
 }
 
 /** Looks up an attribute, ignoring case. @throws AddressTemplateError if it is unknown. */
-export function attributeOf(name: string, each: Candidate): string {
+export function attributeOf(name: string, each: InterfaceCandidate): string {
   const { ip, prefixBits } = each;
   const bits = ip.bytes.length * 8;
   const number = integerOf(ip);
@@ -57,7 +57,7 @@ export function attributeOf(name: string, each: Candidate): string {
 }
 
 /** Implements `math`: offsets the address, indexes into its network, or masks it. @throws AddressTemplateError */
-export function moved(operation: string, value: string, each: Candidate): Candidate {
+export function moved(operation: string, value: string, each: InterfaceCandidate): InterfaceCandidate {
   const { ip, prefixBits } = each;
   const bits = ip.bytes.length * 8;
   const isMask = operation.toLowerCase() === "mask";

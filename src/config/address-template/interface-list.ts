@@ -3,26 +3,26 @@
 import { formatIp, isUnspecified, networkContains, parseCidr, parseIp } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
 import { addressString } from "./interface-attributes.ts";
-import { type Candidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";
+import { type InterfaceCandidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";
 import { AddressTemplateError } from "./template-syntax.ts";
 
 /** A sort comparator that returns null if the order cannot be determined. */
-type Comparison = (a: Candidate, b: Candidate) => number | null;
+type Comparison = (a: InterfaceCandidate, b: InterfaceCandidate) => number | null;
 
 /** A list of addresses whose order may be ambiguous. */
 export class InterfaceList {
-  readonly items: readonly Candidate[];
+  readonly items: readonly InterfaceCandidate[];
   /** The comparisons that the items are sorted by. */
   readonly #order: readonly Comparison[];
 
-  constructor(items: readonly Candidate[], order: readonly Comparison[] = []) {
+  constructor(items: readonly InterfaceCandidate[], order: readonly Comparison[] = []) {
     this.items = items;
     this.#order = order;
   }
 
   /** Builds the list of all addresses that the runtime reports. */
   static of(interfaces: readonly InterfaceAddress[]): InterfaceList {
-    const items: Candidate[] = [];
+    const items: InterfaceCandidate[] = [];
     for (const each of interfaces) {
       const ip = parseIp(each.address);
       if (ip !== null) items.push({ ...each, ip });
@@ -30,11 +30,11 @@ export class InterfaceList {
     return new InterfaceList(items);
   }
 
-  filter(test: (each: Candidate, index: number) => boolean): InterfaceList {
+  filter(test: (each: InterfaceCandidate, index: number) => boolean): InterfaceList {
     return new InterfaceList(this.items.filter(test), this.#order);
   }
 
-  map(change: (each: Candidate) => Candidate): InterfaceList {
+  map(change: (each: InterfaceCandidate) => InterfaceCandidate): InterfaceList {
     return new InterfaceList(this.items.map(change), this.#order);
   }
 
@@ -46,11 +46,11 @@ export class InterfaceList {
   }
 
   /** Returns the first item, if any. @throws AddressTemplateError if the choice is ambiguous. */
-  first(): Candidate | undefined {
+  first(): InterfaceCandidate | undefined {
     return this.slice(0, 1).items[0];
   }
 
-  #decide(a: Candidate, b: Candidate): void {
+  #decide(a: InterfaceCandidate, b: InterfaceCandidate): void {
     for (const compare of this.#order) {
       const order = compare(a, b);
       if (order === null) {
@@ -87,7 +87,7 @@ export class InterfaceList {
   include(selector: string, parameter: string): InterfaceList {
     const groups = selectorOf(selector, parameter).map((test) => this.items.filter(test));
     if (groups.length === 1) return new InterfaceList(groups[0] ?? [], this.#order);
-    const rank = (each: Candidate): number => groups.findIndex((group) => group.includes(each));
+    const rank = (each: InterfaceCandidate): number => groups.findIndex((group) => group.includes(each));
     return new InterfaceList([...new Set(groups.flat())], [(a, b) => rank(a) - rank(b), ...this.#order]);
   }
 
@@ -98,7 +98,7 @@ export class InterfaceList {
 }
 
 /** Used when no default route is known: loopback sorts last, and the order of other interfaces is ambiguous. */
-function withoutRoute(a: Candidate, b: Candidate): number | null {
+function withoutRoute(a: InterfaceCandidate, b: InterfaceCandidate): number | null {
   if (a.loopback || b.loopback) return Number(a.loopback) - Number(b.loopback);
   return a.name === b.name ? 0 : null;
 }
@@ -122,7 +122,7 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return 0;
 }
 
-type Test = (each: Candidate) => boolean;
+type Test = (each: InterfaceCandidate) => boolean;
 
 /** Returns one test per alternative. */
 function selectorOf(selector: string, parameter: string): Test[] {
@@ -165,7 +165,7 @@ function anyOf(tests: readonly Test[]): Test {
   return (each) => tests.some((test) => test(each));
 }
 
-function matching(pattern: string, of: (each: Candidate) => string): Test {
+function matching(pattern: string, of: (each: InterfaceCandidate) => string): Test {
   // Translate Go's inline flags, such as (?i).
   const [, flags = "", rest = pattern] = /^\(\?([ims]+)\)([^]*)$/.exec(pattern) ?? [];
   let form: RegExp;
@@ -220,16 +220,16 @@ const addressFlags: ReadonlyMap<string, Test> = new Map<string, Test>([
   ["unspecified", (each) => isUnspecified(each.ip)],
 ]);
 
-function isLoopback({ ip }: Candidate): boolean {
+function isLoopback({ ip }: InterfaceCandidate): boolean {
   return ip.family === 4 ? ip.bytes[0] === 127 : formatIp(ip) === "::1";
 }
 
-function isMulticast({ ip }: Candidate): boolean {
+function isMulticast({ ip }: InterfaceCandidate): boolean {
   const [first = 0] = ip.bytes;
   return ip.family === 4 ? first >> 4 === 14 : first === 0xff;
 }
 
-function isLinkLocal({ ip }: Candidate): boolean {
+function isLinkLocal({ ip }: InterfaceCandidate): boolean {
   const [first = 0, second = 0] = ip.bytes;
   return ip.family === 4 ? first === 169 && second === 254 : first === 0xfe && second >> 6 === 2;
 }

@@ -18,7 +18,7 @@ export interface InterfaceAddress {
 }
 
 /** An interface address with its parsed IP. */
-export interface Candidate extends InterfaceAddress {
+export interface InterfaceCandidate extends InterfaceAddress {
   ip: IpAddress;
 }
 

@@ -2,11 +2,11 @@
 import { quote } from "../../util/quote.ts";
 import { attributeOf } from "./interface-attributes.ts";
 import { InterfaceList } from "./interface-list.ts";
-import type { Candidate } from "./network-interface.ts";
-import { AddressTemplateError, type Node, type Operand, type Pipeline } from "./template-syntax.ts";
+import type { InterfaceCandidate } from "./network-interface.ts";
+import { AddressTemplateError, type TemplateNode, type Operand, type Pipeline } from "./template-syntax.ts";
 
-/** A template value. A `Candidate` is one address of one interface. */
-export type Value = string | number | boolean | null | InterfaceList | Candidate;
+/** A template value. A `InterfaceCandidate` is one address of one interface. */
+export type Value = string | number | boolean | null | InterfaceList | InterfaceCandidate;
 
 /** @throws AddressTemplateError */
 export type TemplateFunction = (args: readonly Value[]) => Value;
@@ -43,12 +43,12 @@ export class TemplateRun {
   }
 
   /** Returns the template's output. @throws AddressTemplateError */
-  run(nodes: readonly Node[], dot: Value): string {
+  run(nodes: readonly TemplateNode[], dot: Value): string {
     this.#nodes(nodes, dot);
     return this.#output;
   }
 
-  #nodes(nodes: readonly Node[], dot: Value): Leaving {
+  #nodes(nodes: readonly TemplateNode[], dot: Value): Leaving {
     const scope = this.#variables.length;
     let leaving: Leaving = null;
     for (const node of nodes) {
@@ -59,7 +59,7 @@ export class TemplateRun {
     return leaving;
   }
 
-  #node(node: Node, dot: Value): Leaving {
+  #node(node: TemplateNode, dot: Value): Leaving {
     switch (node.type) {
       case "text":
         this.#output += node.text;
@@ -85,7 +85,7 @@ export class TemplateRun {
     }
   }
 
-  #range(node: Extract<Node, { body: Node[] }>, dot: Value): Leaving {
+  #range(node: Extract<TemplateNode, { body: TemplateNode[] }>, dot: Value): Leaving {
     const { variables, source } = node.pipeline;
     const value = this.#pipeline({ ...node.pipeline, variables: [] }, dot);
     const items = typeof value === "number" ? Array.from({ length: value }, (_, at) => at) : null;

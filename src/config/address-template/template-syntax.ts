@@ -8,10 +8,10 @@ export class AddressTemplateError extends Error {
 }
 
 /** A part of a template. */
-export type Node =
+export type TemplateNode =
   | { type: "text"; text: string }
   | { type: "print"; pipeline: Pipeline }
-  | { type: "if" | "with" | "range"; pipeline: Pipeline; body: Node[]; otherwise: Node[] }
+  | { type: "if" | "with" | "range"; pipeline: Pipeline; body: TemplateNode[]; otherwise: TemplateNode[] }
   | { type: "break" | "continue" };
 
 /** `$name := command | command`. Each command's result is the last argument of the next. */
@@ -44,7 +44,7 @@ const token =
 type Token = Partial<Record<"text" | "raw" | "number" | "variable" | "fields" | "word" | "sign", string>>;
 
 /** Parses a template. @throws AddressTemplateError */
-export function parseTemplate(source: string): Node[] {
+export function parseTemplate(source: string): TemplateNode[] {
   return new TemplateParser(source).whole();
 }
 
@@ -58,16 +58,16 @@ class TemplateParser {
     this.#source = source;
   }
 
-  whole(): Node[] {
+  whole(): TemplateNode[] {
     const { nodes, end } = this.#nodes(0, false);
     if (end !== "") throw new AddressTemplateError(`unexpected {{ ${end} }} in a template`);
     return nodes;
   }
 
   /** Parses up to and including `{{ end }}` or `{{ else`. `end` is "" at the end of the input. */
-  #nodes(depth: number, loop: boolean): { nodes: Node[]; end: "" | "end" | "else" } {
+  #nodes(depth: number, loop: boolean): { nodes: TemplateNode[]; end: "" | "end" | "else" } {
     if (depth > depthMax) throw new AddressTemplateError(`a template is nested deeper than ${depthMax}`);
-    const nodes: Node[] = [];
+    const nodes: TemplateNode[] = [];
     for (;;) {
       const opening = this.#source.indexOf("{{", this.#at);
       const text = this.#source.slice(this.#at, opening < 0 ? undefined : opening);
@@ -106,11 +106,11 @@ class TemplateParser {
     }
   }
 
-  #block(type: "if" | "with" | "range", depth: number, loop: boolean): Node {
+  #block(type: "if" | "with" | "range", depth: number, loop: boolean): TemplateNode {
     const pipeline = this.#pipeline(0);
     this.#close();
     const { nodes: body, end } = this.#nodes(depth + 1, loop || type === "range");
-    let otherwise: Node[] = [];
+    let otherwise: TemplateNode[] = [];
     if (end === "") throw new AddressTemplateError(`{{ ${type} }} in a template has no {{ end }}`);
     if (end === "else") {
       const next = this.#peek()?.word;

@@ -24,7 +24,7 @@ export type CheckType =
   | "";
 
 /** A check definition. Absent strings are ""; absent numbers and durations are 0. */
-export interface CheckDefinition {
+export interface ParsedCheck {
   /** "" if not given. A node check then uses its name, and a service check gets an id from `serviceChecks`. */
   id: string;
   name: string;
@@ -116,7 +116,7 @@ const inFile = fieldsWith(fileDuration);
 type Fields = Decoded<ReturnType<typeof fieldsWith>>;
 
 /** Decoders that leave validation to `checkFault`. @throws DecodeError */
-export const checkFields: Readonly<Record<DefinitionOptions["source"], Decoder<CheckDefinition>>> = {
+export const checkFields: Readonly<Record<DefinitionOptions["source"], Decoder<ParsedCheck>>> = {
   http: mapped(fieldsWith(duration), checkOf),
   file: (value, path) => {
     const check = checkOf(inFile(value, path));
@@ -126,16 +126,16 @@ export const checkFields: Readonly<Record<DefinitionOptions["source"], Decoder<C
 };
 
 /** Maps a check to its source object, so that errors can give a file position. */
-const written: WeakMap<CheckDefinition, object> = new WeakMap();
+const written: WeakMap<ParsedCheck, object> = new WeakMap();
 
 /** Creates an error that points to the check's position in its file. */
-export function checkError(check: CheckDefinition, message: string): DefinitionError {
+export function checkError(check: ParsedCheck, message: string): DefinitionError {
   const object = written.get(check);
   return new DefinitionError(message, object === undefined ? null : { object, key: "" });
 }
 
-function checkOf(given: Fields): CheckDefinition {
-  const check: CheckDefinition = {
+function checkOf(given: Fields): ParsedCheck {
+  const check: ParsedCheck = {
     id: given.CheckID,
     name: given.Name,
     notes: given.Notes,
@@ -187,7 +187,7 @@ function shown(ns: number): string {
 }
 
 /** If a definition fits several types, the first in Consul's order wins. */
-function typeOf(check: CheckDefinition): CheckType {
+function typeOf(check: ParsedCheck): CheckType {
   const polled = check.intervalMs > 0;
   if (check.grpc !== "" && polled) return "grpc";
   if (check.http !== "" && polled) return "http";
@@ -200,12 +200,12 @@ function typeOf(check: CheckDefinition): CheckType {
   return check.osService !== "" && polled ? "os_service" : "";
 }
 
-function isAlias(check: CheckDefinition): boolean {
+function isAlias(check: ParsedCheck): boolean {
   return check.aliasNode !== "" || check.aliasService !== "";
 }
 
 /** Validates everything but the status. Returns an error message (Consul's, where it has one) or null. */
-export function checkFault(check: CheckDefinition): string | null {
+export function checkFault(check: ParsedCheck): string | null {
   const targets = [check.http, check.tcp, check.udp, check.grpc, check.h2ping, check.osService];
   const polled = check.args.length > 0 || targets.some((target) => target !== "");
   const alias = isAlias(check);
@@ -226,7 +226,7 @@ export function checkFault(check: CheckDefinition): string | null {
 const INITIAL_STATUSES = ["", "passing", "warning", "critical"] as const;
 
 /** True if the first status is valid. With `warnings`, any other is replaced, because Consul starts with it. */
-export function acceptStatus(check: CheckDefinition, { warnings }: DefinitionOptions): boolean {
+export function acceptStatus(check: ParsedCheck, { warnings }: DefinitionOptions): boolean {
   const { status } = check;
   if (INITIAL_STATUSES.includes(status)) return true;
   if (warnings === undefined) return false;
@@ -239,7 +239,7 @@ export function acceptStatus(check: CheckDefinition, { warnings }: DefinitionOpt
  * Decodes a node check: the body of `PUT /v1/agent/check/register`, or an item of `checks` in a file.
  * @throws OperationalError `invalid-request` with Consul's message.
  */
-export function decodeCheckDefinition(raw: unknown, options: DefinitionOptions): CheckDefinition {
+export function decodeCheckDefinition(raw: unknown, options: DefinitionOptions): ParsedCheck {
   const check = decodeDefinition(checkFields[options.source], raw, options);
   const fromFile = options.source === "file";
   if (check.name === "" && !(fromFile && check.id !== "")) throw invalid("Missing check name");

@@ -1,7 +1,7 @@
 // Formats service and check definitions for `DebugConfig` in /v1/agent/self, with secrets hidden.
 import { parseJson, stringifyJson } from "../../util/json.ts";
 import { hidden, hidePasswords, isSecretName } from "../../util/secrets.ts";
-import type { CheckDefinition } from "./check-definition.ts";
+import type { ParsedCheck } from "./check-definition.ts";
 import { proxyRecord } from "./proxy-definition.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
@@ -59,7 +59,7 @@ export function hideSecrets(name: string, value: unknown): unknown {
 }
 
 /** Formats a check, without its id. */
-export function checkDisplay(check: CheckDefinition): Record<string, unknown> {
+export function checkDisplay(check: ParsedCheck): Record<string, unknown> {
   return {
     AliasNode: check.aliasNode,
     AliasService: check.aliasService,

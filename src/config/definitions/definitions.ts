@@ -2,7 +2,7 @@
 import { quote } from "../../util/quote.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { RowContext } from "../settings/row.ts";
-import { type CheckDefinition, checkError, decodeCheckDefinition } from "./check-definition.ts";
+import { type ParsedCheck, checkError, decodeCheckDefinition } from "./check-definition.ts";
 import { DefinitionError } from "./definition-decoder.ts";
 import type { RawObject } from "../syntax/raw-value.ts";
 import { decodeServiceDefinition, type ServiceDefinition } from "./service-definition.ts";
@@ -18,7 +18,7 @@ export const servicesOf = ({ reader, warnings }: RowContext): ServiceDefinition[
   });
 
 /** Decodes `checks`. */
-export const checksOf = ({ reader, warnings }: RowContext): CheckDefinition[] =>
+export const checksOf = ({ reader, warnings }: RowContext): ParsedCheck[] =>
   decodeAll(reader, "checks", "check", (raw) =>
     runnable(reader, decodeCheckDefinition(raw, { source: "file", warnings })),
   );
@@ -27,7 +27,7 @@ export const checksOf = ({ reader, warnings }: RowContext): CheckDefinition[] =>
 export const watchesOf = ({ reader }: RowContext): WatchDefinition[] =>
   decodeAll(reader, "watches", "watch", (raw) => decodeWatchDefinition(raw, true));
 
-function runnable(reader: SettingReader, check: CheckDefinition): CheckDefinition {
+function runnable(reader: SettingReader, check: ParsedCheck): ParsedCheck {
   const mayRun = reader.bool("enable_script_checks") || reader.bool("enable_local_script_checks");
   if (!mayRun && (check.type === "script" || check.type === "docker")) throw checkError(check, SCRIPTS_ARE_OFF);
   return check;

@@ -17,7 +17,7 @@ import {
 import { isUnspecified, parseIp } from "../../util/ip-address.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
 import type { ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
-import { acceptStatus, type CheckDefinition, checkError, checkFault, checkFields } from "./check-definition.ts";
+import { acceptStatus, type ParsedCheck, checkError, checkFault, checkFields } from "./check-definition.ts";
 import { blocks, decodeDefinition, type DefinitionOptions, faultList, strictFields } from "./definition-decoder.ts";
 import { metadataFault } from "../metadata-rules.ts";
 import {
@@ -28,7 +28,7 @@ import {
   proxyModeFaults,
 } from "./proxy-definition.ts";
 
-export { type CheckDefinition, decodeCheckDefinition } from "./check-definition.ts";
+export { type ParsedCheck, decodeCheckDefinition } from "./check-definition.ts";
 export type { DefinitionOptions } from "./definition-decoder.ts";
 
 /** A service definition. Absent strings are ""; absent numbers are 0. */
@@ -52,7 +52,7 @@ export interface ServiceDefinition {
   proxy: ProxyDefinition | null;
   connect: ServiceConnect | null;
   /** The order determines the generated check ids. */
-  checks: CheckDefinition[];
+  checks: ParsedCheck[];
 }
 
 export interface ServiceConnect {
@@ -64,7 +64,7 @@ export interface ServiceConnect {
 
 const address = object({ Address: string, Port: int }, strictFields);
 const port = object({ Name: string, Port: int, Default: bool }, strictFields);
-const fieldsWith = (check: Decoder<CheckDefinition>) =>
+const fieldsWith = (check: Decoder<ParsedCheck>) =>
   object(
     {
       Kind: string,
@@ -174,7 +174,7 @@ function weightsOf(
 }
 
 /** The singular `check` comes last in files and first in requests. Requests ignore an empty one. */
-function checksOf(given: Fields, raw: unknown, fromFile: boolean): CheckDefinition[] {
+function checksOf(given: Fields, raw: unknown, fromFile: boolean): ParsedCheck[] {
   if (given.Check === undefined) return given.Checks;
   if (fromFile) return [...given.Checks, given.Check];
   return isEmptyCheck(raw) ? given.Checks : [given.Check, ...given.Checks];
@@ -212,7 +212,7 @@ function judge(service: ServiceDefinition, options: DefinitionOptions): void {
 }
 
 /** Validates a service's checks. For files, the error names the check instead of starting with `prefix`. */
-function judgeChecks(checks: readonly CheckDefinition[], options: DefinitionOptions, prefix: string): void {
+function judgeChecks(checks: readonly ParsedCheck[], options: DefinitionOptions, prefix: string): void {
   for (const check of checks) {
     const fault = checkFault(check);
     if (fault !== null && options.source === "file") throw checkError(check, `check ${quote(check.name)}: ${fault}`);
@@ -322,7 +322,7 @@ function taggedAddressFault({ taggedAddresses }: Pick<ServiceDefinition, "tagged
 export interface NamedCheck {
   id: string;
   name: string;
-  check: CheckDefinition;
+  check: ParsedCheck;
 }
 
 /** Returns a service's checks. The default id is `service:<id>`, numbered from 1 if there are several. */

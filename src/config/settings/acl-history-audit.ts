@@ -2,15 +2,15 @@
 import { parseAgeMs } from "../../util/moment.ts";
 import { quote } from "../../util/quote.ts";
 import { auditSinksOf, type RotatedFileOptions } from "../audit.ts";
-import type { Block, Row, RowContext } from "./row.ts";
+import type { RowGroup, SettingRow, RowContext } from "./row.ts";
 import { block, bool, computed, duration, objects, oneOf, reload, secret, shown, string, strings } from "./row.ts";
 
 /** Access control. */
-export class AccessRows {
-  acl: Block<AclRows> = block(new AclRows(), "ACL");
-  journal: Block<JournalRows> = block(new JournalRows());
+export class AccessControlRows {
+  acl: RowGroup<AclRows> = block(new AclRows(), "ACL");
+  journal: RowGroup<JournalRows> = block(new JournalRows());
   /** Empty while the audit log is off. */
-  auditSinks: Row<RotatedFileOptions[]> = computed(auditSinksOf, [
+  auditSinks: SettingRow<RotatedFileOptions[]> = computed(auditSinksOf, [
     // ---- Access control
     /** Writes the [audit log](../operating/acl.md#audit-log). */
     bool("audit.enabled"),
@@ -22,76 +22,87 @@ export class AccessRows {
 /** `acl` */
 class AclRows {
   /** Enforces ACLs. */
-  enabled: Row<boolean> = bool("acl.enabled", { default: false, shown: "ACLsEnabled" });
+  enabled: SettingRow<boolean> = bool("acl.enabled", { default: false, shown: "ACLsEnabled" });
   /** The result if no rule matches: `allow` or `deny`. */
-  defaultPolicy: Row<"allow" | "deny"> = string("acl.default_policy", {
+  defaultPolicy: SettingRow<"allow" | "deny"> = string("acl.default_policy", {
     default: "allow",
     shown: "ACLResolverSettings.ACLDefaultPolicy",
     map: oneOf(["allow", "deny"], "unexpected ACL default policy value of"),
   });
   /** The result if a token cannot be resolved: `extend-cache`, `async-cache`, `deny` or `allow`. */
-  downPolicy: Row<"allow" | "deny" | "extend-cache" | "async-cache"> = string("acl.down_policy", {
+  downPolicy: SettingRow<"allow" | "deny" | "extend-cache" | "async-cache"> = string("acl.down_policy", {
     default: "extend-cache",
     shown: "ACLResolverSettings.ACLDownPolicy",
     map: oneOf(["allow", "deny", "extend-cache", "async-cache"], "unexpected ACL down policy value of"),
   });
   /** Shortens `token_ttl` to this time for tokens with policies. */
-  policyTtlMs: Row<number> = duration("acl.policy_ttl", { default: "30s", shown: "ACLResolverSettings.ACLPolicyTTL" });
+  policyTtlMs: SettingRow<number> = duration("acl.policy_ttl", {
+    default: "30s",
+    shown: "ACLResolverSettings.ACLPolicyTTL",
+  });
   /** How long an agent [caches a token's rules](../operating/acl.md#client-agents-and-down_policy). */
-  tokenTtlMs: Row<number> = duration("acl.token_ttl", { default: "30s", shown: "ACLResolverSettings.ACLTokenTTL" });
+  tokenTtlMs: SettingRow<number> = duration("acl.token_ttl", {
+    default: "30s",
+    shown: "ACLResolverSettings.ACLTokenTTL",
+  });
   /** Shortens `token_ttl` to this time for tokens with roles. Default: 0, which servers ignore. */
-  roleTtlMs: Row<number> = duration("acl.role_ttl", { shown: "ACLResolverSettings.ACLRoleTTL" });
+  roleTtlMs: SettingRow<number> = duration("acl.role_ttl", { shown: "ACLResolverSettings.ACLRoleTTL" });
   /** Requires `list` access to list keys. */
-  enableKeyListPolicy: Row<boolean> = bool("acl.enable_key_list_policy", { default: false, shown });
+  enableKeyListPolicy: SettingRow<boolean> = bool("acl.enable_key_list_policy", { default: false, shown });
   /** Saves agent tokens that were set over the API. */
-  enableTokenPersistence: Row<boolean> = bool("acl.enable_token_persistence", {
+  enableTokenPersistence: SettingRow<boolean> = bool("acl.enable_token_persistence", {
     default: false,
     shown: "ACLTokens.EnablePersistence",
   });
   /** Replicates global tokens to this secondary datacenter, and allows local tokens. Default: on after `init`. */
-  enableTokenReplication: Row<boolean> = bool("acl.enable_token_replication", {
+  enableTokenReplication: SettingRow<boolean> = bool("acl.enable_token_replication", {
     unset: (reader) => reader.bool("server") && reader.bool("tls.managed"),
     shown: "ACLTokenReplication",
   });
-  tokens: Block<TokenRows> = block(new TokenRows());
+  tokens: RowGroup<TokenRows> = block(new TokenRows());
 }
 
 /** `acl.tokens`. A token that is not given is "". */
 class TokenRows {
   /** The secret of the first management token. */
-  initialManagement: Row<string> = secret("acl.tokens.initial_management", { shown: "ACLInitialManagementToken" });
+  initialManagement: SettingRow<string> = secret("acl.tokens.initial_management", {
+    shown: "ACLInitialManagementToken",
+  });
   /** The token for requests that have none. */
-  default: Row<string> = secret("acl.tokens.default", { reload, shown: "ACLTokens.ACLDefaultToken" });
+  default: SettingRow<string> = secret("acl.tokens.default", { reload, shown: "ACLTokens.ACLDefaultToken" });
   /** The token for the agent's own catalog updates. */
-  agent: Row<string> = secret("acl.tokens.agent", { reload, shown: "ACLTokens.ACLAgentToken" });
+  agent: SettingRow<string> = secret("acl.tokens.agent", { reload, shown: "ACLTokens.ACLAgentToken" });
   /** A token that can manage this agent while no server is reachable. */
-  agentRecovery: Row<string> = secret("acl.tokens.agent_recovery", {
+  agentRecovery: SettingRow<string> = secret("acl.tokens.agent_recovery", {
     reload,
     shown: "ACLTokens.ACLAgentRecoveryToken",
   });
   /** The token for replicating from other datacenters. */
-  replication: Row<string> = secret("acl.tokens.replication", { reload, shown: "ACLTokens.ACLReplicationToken" });
+  replication: SettingRow<string> = secret("acl.tokens.replication", {
+    reload,
+    shown: "ACLTokens.ACLReplicationToken",
+  });
   /** The token for services and checks in files. */
-  configFileServiceRegistration: Row<string> = secret("acl.tokens.config_file_service_registration", {
+  configFileServiceRegistration: SettingRow<string> = secret("acl.tokens.config_file_service_registration", {
     reload,
     shown: "ACLTokens.ACLConfigFileRegistrationToken",
   });
   /** The token for DNS queries. */
-  dns: Row<string> = secret("acl.tokens.dns", { reload, shown: "ACLTokens.ACLDNSToken" });
+  dns: SettingRow<string> = secret("acl.tokens.dns", { reload, shown: "ACLTokens.ACLDNSToken" });
 }
 
 /** `journal`: the bounds of a server's journal. */
 class JournalRows {
   /** How long a server keeps its [history](../history.md). "0" turns it off. */
-  keepMs: Row<number> = string("journal.keep", { default: "90d", map: keepMs });
+  keepMs: SettingRow<number> = string("journal.keep", { default: "90d", map: keepMs });
   /** The disk space for the history: 256MB by default, or 16MB with `-dev`. */
-  bytesMax: Row<number> = string("journal.max_size", { map: bytesMax });
+  bytesMax: SettingRow<number> = string("journal.max_size", { map: bytesMax });
   /** Prefixes of keys that have no history. */
-  exclude: Row<string[]> = strings("journal.exclude", { map: plainPrefixes });
+  exclude: SettingRow<string[]> = strings("journal.exclude", { map: plainPrefixes });
   /**
    * The access that a token needs to see deleted and overwritten values of a key or config entry: "read" or "write".
    */
-  oldValues: Row<"read" | "write"> = string("journal.old_values", {
+  oldValues: SettingRow<"read" | "write"> = string("journal.old_values", {
     default: "write",
     map: oneOf(["read", "write"], 'journal.old_values: use "read" or "write", not'),
   });

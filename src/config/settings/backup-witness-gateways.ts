@@ -6,7 +6,7 @@ import { type MigrationConfig, migrationOf } from "../migration.ts";
 import { type RemoteDatacenter, remoteDatacenters } from "../remote-datacenters.ts";
 import { type WitnessConfig, witnessOf } from "../witness.ts";
 import { datacenterOf } from "./node-and-ports.ts";
-import type { Row, RowContext } from "./row.ts";
+import type { SettingRow, RowContext } from "./row.ts";
 import { atLeast, bool, computed, duration, objects, reload, secret, shown, string } from "./row.ts";
 
 const HOUR_MS = 3_600_000;
@@ -15,11 +15,11 @@ const HOUR_MS = 3_600_000;
 export class ClusterRows {
   // ---- Other datacenters
   /** [Datacenters behind a gateway](../operating/multi-datacenter.md): `name`, `address`, `token` and `sleeps`. */
-  remoteDatacenters: Row<RemoteDatacenter[]> = objects("remote_datacenters", { reload, map: remoteDatacenters });
+  remoteDatacenters: SettingRow<RemoteDatacenter[]> = objects("remote_datacenters", { reload, map: remoteDatacenters });
   /** The token that this gateway requires. At a client agent, the secret of the Worker it joins. */
-  gatewayToken: Row<string> = secret("gateway_token", { reload });
+  gatewayToken: SettingRow<string> = secret("gateway_token", { reload });
   /** Null if continuous backups are off. */
-  backup: Row<BackupConfig | null> = computed(backupOf, [
+  backup: SettingRow<BackupConfig | null> = computed(backupOf, [
     // ---- Backups
     /** The URL of the archive for [continuous backups](../operating/backup.md). Client agents ignore it. */
     string("backup.to"),
@@ -37,7 +37,7 @@ export class ClusterRows {
     string("backup.verify", { default: "on" }),
   ]);
   /** Null if alerts are off. */
-  alerts: Row<AlertsConfig<SecretSetting> | null> = computed(alertsOf, [
+  alerts: SettingRow<AlertsConfig<SecretSetting> | null> = computed(alertsOf, [
     // ---- Alerts
     /**
      * Who gets [alerts](../operating/alerts.md). Each has `name`, `url` or `url_file`, `format`, `secret` or
@@ -56,14 +56,14 @@ export class ClusterRows {
     string("alerts.heartbeat_url_file", { reload }),
   ]);
   /** The witness of a two-server datacenter, or null. */
-  witness: Row<WitnessConfig | null> = computed(witness, [
+  witness: SettingRow<WitnessConfig | null> = computed(witness, [
     // ---- Servers
     /** The URL of the Worker that hosts the [witness](../operating/witness.md). */
     string("witness.address"),
     /** That Worker's secret. */
     secret("witness.token"),
   ]);
-  migration: Row<MigrationConfig | null> = computed(migrationOf, [
+  migration: SettingRow<MigrationConfig | null> = computed(migrationOf, [
     /** The URL at which this server reaches Consul during a [migration](../operating/moving-from-consul.md). */
     string("migration.consul_address"),
     /** A management token of that Consul. */
@@ -74,21 +74,21 @@ export class ClusterRows {
     duration("migration.copy_interval", { default: "5m" }),
   ]);
   /** A server that was down for longer refuses to start. At least 6 hours. Default: no limit. */
-  serverRejoinAgeMaxMs: Row<number> = duration("server_rejoin_age_max", { shown, map: atLeast(6 * HOUR_MS) });
+  serverRejoinAgeMaxMs: SettingRow<number> = duration("server_rejoin_age_max", { shown, map: atLeast(6 * HOUR_MS) });
   // ---- Joining and gossip
   // 0 leaves it to the servers' own timeout.
   /** How long others remember this client agent after it fails. */
-  advertiseReconnectTimeoutMs: Row<number> = duration("advertise_reconnect_timeout", { shown });
+  advertiseReconnectTimeoutMs: SettingRow<number> = duration("advertise_reconnect_timeout", { shown });
   // ---- Encryption and TLS
   /** The [shared key](../operating/encryption.md) for traffic between agents. */
-  encrypt: Row<string> = secret("encrypt", { shown: "EncryptKey", map: gossipKey });
+  encrypt: SettingRow<string> = secret("encrypt", { shown: "EncryptKey", map: gossipKey });
   /** Refuses calls that are not encrypted with the key. */
-  encryptVerifyIncoming: Row<boolean> = bool("encrypt_verify_incoming", {
+  encryptVerifyIncoming: SettingRow<boolean> = bool("encrypt_verify_incoming", {
     default: true,
     shown: "StaticRuntimeConfig.EncryptVerifyIncoming",
   });
   /** Encrypts outgoing calls with the key. */
-  encryptVerifyOutgoing: Row<boolean> = bool("encrypt_verify_outgoing", {
+  encryptVerifyOutgoing: SettingRow<boolean> = bool("encrypt_verify_outgoing", {
     default: true,
     shown: "StaticRuntimeConfig.EncryptVerifyOutgoing",
   });
@@ -97,9 +97,9 @@ export class ClusterRows {
    * Says that only trusted machines can reach this server's ports. It then
    * [talks to other machines](../operating/acl.md#servers-need-a-gossip-key-or-mutual-tls) without a key or mutual TLS.
    */
-  trustedNetwork: Row<boolean> = bool("trusted_network", { default: false, reload });
+  trustedNetwork: SettingRow<boolean> = bool("trusted_network", { default: false, reload });
   /** Does not save keys in the data directory. */
-  disableKeyringFile: Row<boolean> = bool("disable_keyring_file", { default: false, dev: true, shown });
+  disableKeyringFile: SettingRow<boolean> = bool("disable_keyring_file", { default: false, dev: true, shown });
 }
 
 const witness = (context: RowContext) => witnessOf(context.reader, datacenterOf(context));

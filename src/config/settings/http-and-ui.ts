@@ -2,7 +2,7 @@
 import type { UserMap } from "../../types/records.ts";
 import type { IpNetwork } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
-import type { Block, Row, RowContext } from "./row.ts";
+import type { RowGroup, SettingRow, RowContext } from "./row.ts";
 import {
   atLeast,
   block,
@@ -24,72 +24,82 @@ const support = "accepted";
 export class HttpRows {
   // ---- HTTP and limits
   /** Accepts invalid key names with a warning. */
-  disableKvKeyValidation: Row<boolean> = bool("disable_kv_key_validation", {
+  disableKvKeyValidation: SettingRow<boolean> = bool("disable_kv_key_validation", {
     default: false,
     shown: "DisableKVKeyValidation",
   });
   /** Allows unprintable characters in paths, except control characters. */
-  disableHttpUnprintableCharFilter: Row<boolean> = bool("disable_http_unprintable_char_filter", {
+  disableHttpUnprintableCharFilter: SettingRow<boolean> = bool("disable_http_unprintable_char_filter", {
     default: false,
     shown: "DisableHTTPUnprintableCharFilter",
   });
-  httpConfig: Block<HttpConfigRows> = block(new HttpConfigRows(), "HTTP");
-  uiConfig: Block<UiRows> = block(new UiRows(), "UIConfig.");
+  httpConfig: RowGroup<HttpConfigRows> = block(new HttpConfigRows(), "HTTP");
+  uiConfig: RowGroup<UiRows> = block(new UiRows(), "UIConfig.");
 }
 
 class HttpConfigRows {
   /** Path prefixes that are refused with 403. */
-  blockEndpoints: Row<string[]> = strings("http_config.block_endpoints", { shown });
+  blockEndpoints: SettingRow<string[]> = strings("http_config.block_endpoints", { shown });
   /** The networks that may write. Default: all. */
-  allowWriteHttpFrom: Row<IpNetwork[]> = cidrs("http_config.allow_write_http_from", { shown: "AllowWriteHTTPFrom" });
+  allowWriteHttpFrom: SettingRow<IpNetwork[]> = cidrs("http_config.allow_write_http_from", {
+    shown: "AllowWriteHTTPFrom",
+  });
   /**
    * More names under which a browser may open the agent, such as `consul.example.com` or `*.example.com`. Once set,
    * [other names are refused](../../SECURITY.md#dns-rebinding-and-browsers) from every address. `["*"]` allows all.
    * Not in Consul.
    */
-  allowedHosts: Row<string[]> = strings("http_config.allowed_hosts", { map: hostNames });
+  allowedHosts: SettingRow<string[]> = strings("http_config.allowed_hosts", { map: hostNames });
   /** Headers added to every reply, for example for [CORS](../client.md#use-it-in-a-browser-cors). */
-  responseHeaders: Row<UserMap> = stringMap("http_config.response_headers", { shown });
+  responseHeaders: SettingRow<UserMap> = stringMap("http_config.response_headers", { shown });
   /** Honours `?cached`. */
-  useCache: Row<boolean> = bool("http_config.use_cache", { default: true, shown });
+  useCache: SettingRow<boolean> = bool("http_config.use_cache", { default: true, shown });
   /** The largest request header. 0 means the built-in limit. */
-  headerBytesMax: Row<number> = int("http_config.max_header_bytes", { default: 0, shown: "HTTPMaxHeaderBytes" });
+  headerBytesMax: SettingRow<number> = int("http_config.max_header_bytes", { default: 0, shown: "HTTPMaxHeaderBytes" });
   /** How long the body of a request may stall, or lag behind 16 kbit/s. */
-  readTimeoutMs: Row<number> = duration("http_config.read_timeout", { default: "15m", shown, map: atLeast(1000) });
+  readTimeoutMs: SettingRow<number> = duration("http_config.read_timeout", {
+    default: "15m",
+    shown,
+    map: atLeast(1000),
+  });
   /** The time allowed to send a request's header. */
-  readHeaderTimeoutMs: Row<number> = duration("http_config.read_header_timeout", {
+  readHeaderTimeoutMs: SettingRow<number> = duration("http_config.read_header_timeout", {
     default: "10s",
     shown,
     map: atLeast(1000),
   });
   /** The time allowed to read a reply once it is ready. Default: 15 minutes, only for a stalled snapshot or list. */
-  writeTimeoutMs: Row<number> = duration("http_config.write_timeout", { shown, map: atLeast(1000) });
+  writeTimeoutMs: SettingRow<number> = duration("http_config.write_timeout", { shown, map: atLeast(1000) });
   /** How long an idle connection stays open. */
-  idleTimeoutMs: Row<number> = duration("http_config.idle_timeout", { default: "120s", shown, map: atLeast(10_000) });
+  idleTimeoutMs: SettingRow<number> = duration("http_config.idle_timeout", {
+    default: "120s",
+    shown,
+    map: atLeast(10_000),
+  });
 }
 
 /** `ui_config` */
 class UiRows {
   // ---- Web UI
   /** Serves the web UI. */
-  enabled: Row<boolean> = bool("ui_config.enabled", { default: false, dev: true, shown });
+  enabled: SettingRow<boolean> = bool("ui_config.enabled", { default: false, dev: true, shown });
   /** Hides the web UI's controls that write. It does not restrict the API. */
-  readOnly: Row<boolean> = bool("ui_config.read_only");
+  readOnly: SettingRow<boolean> = bool("ui_config.read_only");
   /** The path of the web UI. Default: `/ui/`. */
-  contentPath: Row<string> = string("ui_config.content_path", { shown, map: betweenSlashes });
+  contentPath: SettingRow<string> = string("ui_config.content_path", { shown, map: betweenSlashes });
   /** The entry `service` links each service in the web UI to a dashboard. */
-  dashboardUrlTemplates: Row<UserMap> = stringMap("ui_config.dashboard_url_templates", {
+  dashboardUrlTemplates: SettingRow<UserMap> = stringMap("ui_config.dashboard_url_templates", {
     reload,
     shown: "UIConfig.DashboardURLTemplates",
   });
   /** A directory to serve in place of the built-in web UI. */
-  dir: Row<string> = string("ui_config.dir", { shown });
-  metricsProxy: Block<MetricsProxyRows> = block(new MetricsProxyRows(), "UIConfig.MetricsProxy.");
+  dir: SettingRow<string> = string("ui_config.dir", { shown });
+  metricsProxy: RowGroup<MetricsProxyRows> = block(new MetricsProxyRows(), "UIConfig.MetricsProxy.");
   /** With `prometheus`, that list defaults to Prometheus's two query paths. It adds no graphs to the web UI. */
-  metricsProvider: Row<string> = string("ui_config.metrics_provider", { reload, shown });
-  metricsProviderFiles: Row<string[]> = strings("ui_config.metrics_provider_files", { support, reload, shown });
+  metricsProvider: SettingRow<string> = string("ui_config.metrics_provider", { reload, shown });
+  metricsProviderFiles: SettingRow<string[]> = strings("ui_config.metrics_provider_files", { support, reload, shown });
   /** A JSON object as text, or "". */
-  metricsProviderOptionsJson: Row<string> = string("ui_config.metrics_provider_options_json", {
+  metricsProviderOptionsJson: SettingRow<string> = string("ui_config.metrics_provider_options_json", {
     support,
     reload,
     shown: "UIConfig.MetricsProviderOptionsJSON",
@@ -98,18 +108,22 @@ class UiRows {
 
 class MetricsProxyRows {
   /** The server behind `/v1/internal/ui/metrics-proxy/`. The built-in web UI does not use it. */
-  baseUrl: Row<string> = string("ui_config.metrics_proxy.base_url", {
+  baseUrl: SettingRow<string> = string("ui_config.metrics_proxy.base_url", {
     reload,
     shown: "UIConfig.MetricsProxy.BaseURL",
     form: "masked",
   });
   /** Headers for that server, each with a `name` and a `value`. */
-  addHeaders: Row<{ name: string; value: string }[]> = objects("ui_config.metrics_proxy.add_headers", {
+  addHeaders: SettingRow<{ name: string; value: string }[]> = objects("ui_config.metrics_proxy.add_headers", {
     reload,
     map: (headers) => headers.map(({ name, value }) => ({ name: String(name ?? ""), value: String(value ?? "") })),
   });
   /** The paths that the proxy allows. Default: all. */
-  pathAllowlist: Row<string[]> = strings("ui_config.metrics_proxy.path_allowlist", { reload, shown, map: allowed });
+  pathAllowlist: SettingRow<string[]> = strings("ui_config.metrics_proxy.path_allowlist", {
+    reload,
+    shown,
+    map: allowed,
+  });
 }
 
 const betweenSlashes = (path: string): string => (path === "" ? "/ui/" : `/${path.replace(/^\/+|\/+$/g, "")}/`);

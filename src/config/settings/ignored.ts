@@ -1,9 +1,9 @@
 // The rows of keys without a field: those that this build ignores, and old names. When you implement a key, move its
 // row to a class of rows.
 import type { Support } from "../key-spec.ts";
-import { bool, duration, int, object, objects, rate, reload, type Row, secret, string, strings } from "./row.ts";
+import { bool, duration, int, object, objects, rate, reload, type SettingRow, secret, string, strings } from "./row.ts";
 
-function all(support: Support, rows: readonly Row[]): readonly Row[] {
+function all(support: Support, rows: readonly SettingRow[]): readonly SettingRow[] {
   for (const row of rows) row.key!.options.support = support;
   return rows;
 }
@@ -105,4 +105,4 @@ const deprecated = [
 ];
 
 /** The keys that no field is read from. */
-export const ignoredRows: readonly Row[] = [...accepted, ...enterprise, ...fixed, ...deprecated];
+export const ignoredRows: readonly SettingRow[] = [...accepted, ...enterprise, ...fixed, ...deprecated];

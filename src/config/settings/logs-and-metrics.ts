@@ -1,57 +1,65 @@
 // The rows of logs and metrics.
 import { quote } from "../../util/quote.ts";
-import { type LogLevel, parseLogLevel } from "../log-level.ts";
+import { type ConfiguredLogLevel, parseLogLevel } from "../log-level.ts";
 import { type SyslogConfig, syslogConfig } from "../syslog.ts";
 import { type OtlpConfig, otlpOf, type StatsdSink, statsdSinks } from "../telemetry.ts";
-import type { Block, Row, RowContext } from "./row.ts";
+import type { RowGroup, SettingRow, RowContext } from "./row.ts";
 import { block, bool, computed, duration, int, reload, shown, string, stringMap, strings } from "./row.ts";
 
 /** Logs and metrics. */
 export class LogRows {
   // ---- Logs and metrics
   /** `trace`, `debug`, `info`, `warn` or `error`. */
-  logLevel: Row<LogLevel> = string("log_level", { default: "INFO", dev: "DEBUG", reload, map: logLevel });
+  logLevel: SettingRow<ConfiguredLogLevel> = string("log_level", {
+    default: "INFO",
+    dev: "DEBUG",
+    reload,
+    map: logLevel,
+  });
   /** Logs JSON lines. */
-  logJson: Row<boolean> = bool("log_json", { default: false, shown: "Logging.LogJSON" });
+  logJson: SettingRow<boolean> = bool("log_json", { default: false, shown: "Logging.LogJSON" });
   /** Also writes the log to this file or directory. */
-  logFile: Row<string> = string("log_file", { shown: "Logging.LogFilePath" });
+  logFile: SettingRow<string> = string("log_file", { shown: "Logging.LogFilePath" });
   /** The age at which a new log file starts. Default: 24 hours. */
-  logRotateDurationMs: Row<number> = duration("log_rotate_duration", { shown: "Logging.LogRotateDuration" });
+  logRotateDurationMs: SettingRow<number> = duration("log_rotate_duration", { shown: "Logging.LogRotateDuration" });
   /** The size at which a new log file starts. */
-  logRotateBytes: Row<number> = int("log_rotate_bytes", { shown: "Logging.LogRotateBytes" });
+  logRotateBytes: SettingRow<number> = int("log_rotate_bytes", { shown: "Logging.LogRotateBytes" });
   /** The number of old log files to keep. 0 keeps all, and -1 none. */
-  logRotateMaxFiles: Row<number> = int("log_rotate_max_files", { shown: "Logging.LogRotateMaxFiles" });
+  logRotateMaxFiles: SettingRow<number> = int("log_rotate_max_files", { shown: "Logging.LogRotateMaxFiles" });
   /** Also sends the log to [syslog](../operating/monitoring.md#log-to-syslog). */
-  enableSyslog: Row<boolean> = bool("enable_syslog", { default: false, shown: "Logging.EnableSyslog" });
+  enableSyslog: SettingRow<boolean> = bool("enable_syslog", { default: false, shown: "Logging.EnableSyslog" });
   /** The facility of those messages. */
-  syslogFacility: Row<string> = string("syslog_facility", { default: "LOCAL0", shown: "Logging.SyslogFacility" });
+  syslogFacility: SettingRow<string> = string("syslog_facility", {
+    default: "LOCAL0",
+    shown: "Logging.SyslogFacility",
+  });
   /** Null while syslog is off. */
-  syslog: Row<SyslogConfig | null> = computed(syslogConfig, [
+  syslog: SettingRow<SyslogConfig | null> = computed(syslogConfig, [
     // Not in Consul, which always uses the local daemon.
     /** Where they go: `unix://<path>` or `udp://<host>:<port>`. */
     string("syslog_address", { default: "unix:///dev/log" }),
   ]);
   /** Serves [profiles](../operating/troubleshooting.md#profile-an-agent) while ACLs are off. */
-  enableDebug: Row<boolean> = bool("enable_debug", { default: false, dev: true, reload, shown });
-  telemetry: Block<TelemetryRows> = block(new TelemetryRows(), "Telemetry.");
+  enableDebug: SettingRow<boolean> = bool("enable_debug", { default: false, dev: true, reload, shown });
+  telemetry: RowGroup<TelemetryRows> = block(new TelemetryRows(), "Telemetry.");
 }
 
 /** `telemetry` */
 class TelemetryRows {
   /** The prefix of metric names. */
-  metricsPrefix: Row<string> = string("telemetry.metrics_prefix", { default: "consul", shown });
+  metricsPrefix: SettingRow<string> = string("telemetry.metrics_prefix", { default: "consul", shown });
   /** Prefixes to include (`+consul.raft`) or exclude (`-consul.fsm`). */
-  allowedPrefixes: Row<string[]> = strings("telemetry.prefix_filter", { reload, shown, map: allowedPrefixes });
-  blockedPrefixes: Row<string[]> = { read: (context) => prefixesAfter("-", context), shown };
+  allowedPrefixes: SettingRow<string[]> = strings("telemetry.prefix_filter", { reload, shown, map: allowedPrefixes });
+  blockedPrefixes: SettingRow<string[]> = { read: (context) => prefixesAfter("-", context), shown };
   /** Includes metrics that match no prefix filter. */
-  filterDefault: Row<boolean> = bool("telemetry.filter_default", { default: true, shown });
+  filterDefault: SettingRow<boolean> = bool("telemetry.filter_default", { default: true, shown });
   /** Leaves the host name out of gauge names in JSON, statsd and statsite. */
-  disableHostname: Row<boolean> = bool("telemetry.disable_hostname", { default: false, shown });
+  disableHostname: SettingRow<boolean> = bool("telemetry.disable_hostname", { default: false, shown });
   /** How long an idle labelled series is kept. Default: forever. */
-  prometheusRetentionMs: Row<number> = duration("telemetry.prometheus_retention_time", {
+  prometheusRetentionMs: SettingRow<number> = duration("telemetry.prometheus_retention_time", {
     shown: "Telemetry.PrometheusOpts.Expiration",
   });
-  statsdSinks: Row<StatsdSink[]> = computed(statsdSinks, [
+  statsdSinks: SettingRow<StatsdSink[]> = computed(statsdSinks, [
     /** [Sends metrics](../operating/monitoring.md#push-metrics) to this statsd server over UDP. */
     string("telemetry.statsd_address", { shown: "Telemetry.StatsdAddr" }),
     /** Sends metrics to this statsite server over TCP. */
@@ -60,13 +68,13 @@ class TelemetryRows {
     string("telemetry.dogstatsd_addr", { shown: "Telemetry.DogstatsdAddr" }),
   ]);
   /** Tags added to every DogStatsD metric, such as `env:prod`. */
-  dogstatsdTags: Row<string[]> = strings("telemetry.dogstatsd_tags", { shown });
+  dogstatsdTags: SettingRow<string[]> = strings("telemetry.dogstatsd_tags", { shown });
   /** Starts the agent even if the name in `dogstatsd_addr` does not resolve. */
-  retryFailedConnection: Row<boolean> = bool("telemetry.retry_failed_connection", {
+  retryFailedConnection: SettingRow<boolean> = bool("telemetry.retry_failed_connection", {
     default: true,
     shown: "Telemetry.RetryFailedConfiguration",
   });
-  otlp: Row<OtlpConfig | null> = computed(otlpOf, [
+  otlp: SettingRow<OtlpConfig | null> = computed(otlpOf, [
     /** Sends metrics to this OpenTelemetry URL. The default path is `/v1/metrics`. */
     string("telemetry.otlp_endpoint"),
     /** HTTP headers for that URL, such as an API key. */
@@ -75,24 +83,24 @@ class TelemetryRows {
     bool("telemetry.otlp_units"),
   ]);
   /** Reports the machine's CPU, memory and disk usage. */
-  enableHostMetrics: Row<boolean> = bool("telemetry.enable_host_metrics", { default: false, shown });
-  certificate: Block<ExpiryRows> = block(new ExpiryRows());
+  enableHostMetrics: SettingRow<boolean> = bool("telemetry.enable_host_metrics", { default: false, shown });
+  certificate: RowGroup<ExpiryRows> = block(new ExpiryRows());
 }
 
 class ExpiryRows {
   /** Reports when certificates expire, in metrics and in the log. */
-  enabled: Row<boolean> = bool("telemetry.certificate.enabled", { default: true });
+  enabled: SettingRow<boolean> = bool("telemetry.certificate.enabled", { default: true });
   /** How many days before expiry a certificate is logged at this severity. */
-  criticalDays: Row<number> = int("telemetry.certificate.critical_threshold_days", { default: 7 });
+  criticalDays: SettingRow<number> = int("telemetry.certificate.critical_threshold_days", { default: 7 });
   /** How many days before expiry a certificate is logged at this severity. */
-  warningDays: Row<number> = int("telemetry.certificate.warning_threshold_days", { default: 30 });
+  warningDays: SettingRow<number> = int("telemetry.certificate.warning_threshold_days", { default: 30 });
   /** How many days before expiry a certificate is logged at this severity. */
-  infoDays: Row<number> = int("telemetry.certificate.info_threshold_days", { default: 90 });
+  infoDays: SettingRow<number> = int("telemetry.certificate.info_threshold_days", { default: 90 });
   /** Does not report a certificate that the servers renew. */
-  excludeAutoRenewable: Row<boolean> = bool("telemetry.certificate.exclude_auto_renewable", { default: false });
+  excludeAutoRenewable: SettingRow<boolean> = bool("telemetry.certificate.exclude_auto_renewable", { default: false });
 }
 
-function logLevel(name: string, { reader }: RowContext): LogLevel {
+function logLevel(name: string, { reader }: RowContext): ConfiguredLogLevel {
   const level = parseLogLevel(name);
   if (level === null)
     reader.errors.push(`Invalid log level: ${name}. Valid log levels are: [TRACE DEBUG INFO WARN ERR ERROR]`);

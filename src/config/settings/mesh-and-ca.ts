@@ -5,7 +5,7 @@ import type { KVRuleSetting, UserMap } from "../../types/records.ts";
 import { kvReplicationOf } from "../kv-replication.ts";
 import { plainObject, type RawObject } from "../syntax/raw-value.ts";
 import { datacenterOf } from "./node-and-ports.ts";
-import type { Block, Row, RowContext } from "./row.ts";
+import type { RowGroup, SettingRow, RowContext } from "./row.ts";
 import {
   block,
   bool,
@@ -31,24 +31,24 @@ interface Authorization {
 
 /** The CA, intentions, config entries and replicated keys. */
 export class MeshRows {
-  connect: Block<ConnectRows> = block(new ConnectRows(), "Connect");
+  connect: RowGroup<ConnectRows> = block(new ConnectRows(), "Connect");
   // ---- Certificate authority and intentions
   /** The result if no [intention](../intentions.md) matches. Default: `acl.default_policy`. */
-  defaultIntentionPolicy: Row<string> = string("default_intention_policy", {
+  defaultIntentionPolicy: SettingRow<string> = string("default_intention_policy", {
     shown,
     map: oneOf(["", "allow", "deny"], 'default_intention_policy must be "allow" or "deny", not'),
   });
   /** Applies [central defaults](../intentions.md#central-defaults) when a proxy reads its registration. */
-  enableCentralServiceConfig: Row<boolean> = bool("enable_central_service_config", { default: true, shown });
-  enrolment: Block<EnrolmentRows> = block(new EnrolmentRows());
+  enableCentralServiceConfig: SettingRow<boolean> = bool("enable_central_service_config", { default: true, shown });
+  enrolment: RowGroup<EnrolmentRows> = block(new EnrolmentRows());
   // ---- Servers
   // Plain data, which the config entry endpoint interprets.
   /** Config entries that the primary creates if they are missing. */
-  configEntries: Row<RawObject[]> = objects("config_entries.bootstrap", { shown: "ConfigEntryBootstrap" });
+  configEntries: SettingRow<RawObject[]> = objects("config_entries.bootstrap", { shown: "ConfigEntryBootstrap" });
   // ---- Other datacenters
   // Not in Consul.
   /** [Key prefixes to replicate](../operating/replication.md#kv-replication) from other datacenters. */
-  kvReplication: Row<KVRuleSetting[]> = objects("kv_replication", {
+  kvReplication: SettingRow<KVRuleSetting[]> = objects("kv_replication", {
     reload,
     map: (rules, context) => kvReplicationOf(rules, datacenterOf(context), context.reader.errors),
   });
@@ -57,63 +57,66 @@ export class MeshRows {
 class ConnectRows {
   // ---- Certificate authority and intentions
   /** Enables the service CA and intentions. */
-  enabled: Row<boolean> = bool("connect.enabled", {
+  enabled: SettingRow<boolean> = bool("connect.enabled", {
     dev: true,
     shown,
     map: (isOn, context) => isOn || allowsEnrolment(context),
   });
   // The two ranges are read only when the first address is assigned.
   /** The range of [virtual IPs](../intentions.md#virtual-ips). Default: `240.0.0.0/4`. */
-  virtualIpCidrV4: Row<string> = string("connect.virtual_ip_cidr_v4", {
+  virtualIpCidrV4: SettingRow<string> = string("connect.virtual_ip_cidr_v4", {
     shown: "ConnectVirtualIPCIDRv4",
     map: (range) => range || "240.0.0.0/4",
   });
   /** The range if the leader advertises an IPv6 address. Default: `2000::/3`. */
-  virtualIpCidrV6: Row<string> = string("connect.virtual_ip_cidr_v6", {
+  virtualIpCidrV6: SettingRow<string> = string("connect.virtual_ip_cidr_v6", {
     shown: "ConnectVirtualIPCIDRv6",
     map: (range) => range || "2000::/3",
   });
   // This and `caConfig` apply only when the CA is created. Later changes go through the API.
   /** The CA provider. Only `consul` is supported. */
-  caProvider: Row<string> = string("connect.ca_provider", { map: (name) => name || "consul" });
+  caProvider: SettingRow<string> = string("connect.ca_provider", { map: (name) => name || "consul" });
   /** The CA's initial configuration. */
-  caConfig: Row<RawObject> = object("connect.ca_config", { shown: "ConnectCAConfig", map: (all) => plainObject(all) });
+  caConfig: SettingRow<RawObject> = object("connect.ca_config", {
+    shown: "ConnectCAConfig",
+    map: (all) => plainObject(all),
+  });
   // Not in Consul, which stores the key in the clear. The first secret encrypts. Without any, the servers make one.
   /** Secrets that encrypt the CA's private key in the store. */
-  caSecrets: Row<string[]> = strings("connect.ca_secrets");
+  caSecrets: SettingRow<string[]> = strings("connect.ca_secrets");
 }
 
 /** `auto_encrypt` and `auto_config`, by which client agents get certificates and settings from the servers. */
 class EnrolmentRows {
   /** How this client agent gets its first certificate. Null if it asks for none. */
-  mode: Row<"auto_encrypt" | "auto_config" | null> = computed(mode, [
+  mode: SettingRow<"auto_encrypt" | "auto_config" | null> = computed(mode, [
     /** Gets this client agent's [certificate](../operating/certificates.md) from the servers. */
     bool("auto_encrypt.tls", { shown: "AutoEncryptTLS" }),
     /** Gets this client agent's certificate, token and settings from the servers. */
     bool("auto_config.enabled", { shown: "AutoConfig.Enabled" }),
   ]);
   /** Lets this server issue certificates to client agents. */
-  allowsAutoEncrypt: Row<boolean> = bool("auto_encrypt.allow_tls", { shown: "AutoEncryptAllowTLS" });
-  dnsNames: Row<string[]> = computed(moreNames("dns"), [
+  allowsAutoEncrypt: SettingRow<boolean> = bool("auto_encrypt.allow_tls", { shown: "AutoEncryptAllowTLS" });
+  dnsNames: SettingRow<string[]> = computed(moreNames("dns"), [
     /** More names or addresses for the certificate. */
     strings("auto_encrypt.dns_san", { shown: "AutoEncryptDNSSAN" }),
     /** More names or addresses for the certificate. */
     strings("auto_config.dns_sans"),
   ]);
-  ipAddresses: Row<string[]> = computed(moreNames("ip"), [
+  ipAddresses: SettingRow<string[]> = computed(moreNames("ip"), [
     /** More names or addresses for the certificate. */
     strings("auto_encrypt.ip_san", { shown: "AutoEncryptIPSAN" }),
     /** More names or addresses for the certificate. */
     strings("auto_config.ip_sans"),
   ]);
   /** The JWT that identifies this agent. */
-  introToken: Row<string> = secret("auto_config.intro_token", { shown: "AutoConfig.IntroToken" });
+  introToken: SettingRow<string> = secret("auto_config.intro_token", { shown: "AutoConfig.IntroToken" });
   /** A file with that JWT. */
-  introTokenFile: Row<string> = string("auto_config.intro_token_file");
+  introTokenFile: SettingRow<string> = string("auto_config.intro_token_file");
   /** The servers to ask. */
-  serverAddresses: Row<string[]> = strings("auto_config.server_addresses");
+  serverAddresses: SettingRow<string[]> = strings("auto_config.server_addresses");
   /** Null if this server accepts no intro tokens. */
-  authorization: Row<Authorization | null> = computed(authorization, [
+  authorization: SettingRow<Authorization | null> = computed(authorization, [
     /** Lets this server answer `auto_config` requests. */
     bool("auto_config.authorization.enabled"),
     /** Where to find the keys that sign JWTs. */

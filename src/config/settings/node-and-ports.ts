@@ -3,60 +3,64 @@ import type { UserMap } from "../../types/records.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import type { AgentAddresses } from "../agent-addresses.ts";
-import type { Block, Row, RowContext } from "./row.ts";
+import type { RowGroup, SettingRow, RowContext } from "./row.ts";
 import { block, bool, computed, port, reload, shown, string, stringMap } from "./row.ts";
 
 /** Identity and addresses. */
 export class NodeRows {
   // ---- Identity and addresses
   /** The datacenter of this agent. */
-  datacenter: Row<string> = string("datacenter", { default: "dc1", shown, map: (_, context) => datacenterOf(context) });
+  datacenter: SettingRow<string> = string("datacenter", {
+    default: "dc1",
+    shown,
+    map: (_, context) => datacenterOf(context),
+  });
   /** The datacenter that takes [global writes](../operating/replication.md). Default: this one. */
-  primaryDatacenter: Row<string> = string("primary_datacenter", {
+  primaryDatacenter: SettingRow<string> = string("primary_datacenter", {
     shown,
     map: (name, context) => name.toLowerCase() || datacenterOf(context),
   });
   /** The node's unique name. Default: the host name. */
-  nodeName: Row<string> = string("node_name", { shown, map: (name, { hostname }) => (name || hostname).trim() });
+  nodeName: SettingRow<string> = string("node_name", { shown, map: (name, { hostname }) => (name || hostname).trim() });
   /** Metadata for the node in the catalog. */
-  nodeMeta: Row<UserMap> = stringMap("node_meta", { reload, shown });
+  nodeMeta: SettingRow<UserMap> = stringMap("node_meta", { reload, shown });
   /** Where the agent stores its data. Required without `-dev`. */
-  dataDir: Row<string> = string("data_dir", { shown });
+  dataDir: SettingRow<string> = string("data_dir", { shown });
   /** A file to write the process ID to. */
-  pidFile: Row<string> = string("pid_file", { shown });
-  ports: Block<PortRows> = block(new PortRows());
+  pidFile: SettingRow<string> = string("pid_file", { shown });
+  ports: RowGroup<PortRows> = block(new PortRows());
   /** The listening address for other agents. */
-  bindAddress: Row<string> = string("bind_addr", {
+  bindAddress: SettingRow<string> = string("bind_addr", {
     default: "0.0.0.0",
     dev: "127.0.0.1",
     shown: "BindAddr",
     map: resolved("bindAddress"),
   });
   /** The listening addresses for HTTP, DNS and gRPC, separated by spaces. */
-  clientAddresses: Row<string[]> = string("client_addr", {
+  clientAddresses: SettingRow<string[]> = string("client_addr", {
     default: "127.0.0.1",
     shown: "ClientAddrs",
     map: resolved("clientAddresses"),
   });
   /** The address that other agents use. Default: the bind address, or the machine's private address. */
-  advertiseAddress: Row<string> = string("advertise_addr", {
+  advertiseAddress: SettingRow<string> = string("advertise_addr", {
     shown: "AdvertiseAddrLAN",
     map: resolved("advertiseAddress"),
   });
   /** The address that other datacenters use. Default: `advertise_addr`. */
-  advertiseAddressWan: Row<string> = string("advertise_addr_wan", {
+  advertiseAddressWan: SettingRow<string> = string("advertise_addr_wan", {
     shown: "AdvertiseAddrWAN",
     map: resolved("advertiseAddressWan"),
   });
   // The field also has the node's lan and wan addresses, and their variants such as lan_ipv4.
   /** More addresses for the node in the catalog. */
-  taggedAddresses: Row<UserMap> = stringMap("tagged_addresses", {
+  taggedAddresses: SettingRow<UserMap> = stringMap("tagged_addresses", {
     shown,
     form: "plain",
     map: resolved("taggedAddresses"),
   });
   /** Listen addresses for clients. A list is empty if its port is disabled. */
-  addresses: Row<AgentAddresses["addresses"]> = computed(listenAddresses, [
+  addresses: SettingRow<AgentAddresses["addresses"]> = computed(listenAddresses, [
     /** Overrides `bind_addr` for this gossip pool. */
     string("serf_{lan,wan}"),
     /** Sets the matching tagged address of the node, such as `lan_ipv4` or `wan_ipv6`. */
@@ -67,60 +71,60 @@ export class NodeRows {
     string("addresses.{http,https,grpc,grpc_tls}"),
   ]);
   /** Returns `wan` addresses in answers about other datacenters. */
-  translateWanAddrs: Row<boolean> = bool("translate_wan_addrs", { default: false, shown: "TranslateWANAddrs" });
-  unixSockets: Block<UnixSocketRows> = block(new UnixSocketRows(), "UnixSocket");
+  translateWanAddrs: SettingRow<boolean> = bool("translate_wan_addrs", { default: false, shown: "TranslateWANAddrs" });
+  unixSockets: RowGroup<UnixSocketRows> = block(new UnixSocketRows(), "UnixSocket");
   /** The node's UUID. By default it is generated and saved in the data directory. */
-  nodeId: Row<string> = string("node_id", { shown: "NodeID", map: nodeId });
+  nodeId: SettingRow<string> = string("node_id", { shown: "NodeID", map: nodeId });
   /** If false, a new node ID is derived from the machine's ID, on Linux. */
-  disableHostNodeId: Row<boolean> = bool("disable_host_node_id", { default: true, shown: "DisableHostNodeID" });
-  locality: Row<{ region: string; zone: string } | null> = computed(locality, [
+  disableHostNodeId: SettingRow<boolean> = bool("disable_host_node_id", { default: true, shown: "DisableHostNodeID" });
+  locality: SettingRow<{ region: string; zone: string } | null> = computed(locality, [
     /** The locality of this agent's services, unless they set their own. */
     string("locality.{region,zone}"),
   ]);
   /** Reloads when a configuration or certificate file changes. */
-  autoReloadConfig: Row<boolean> = bool("auto_reload_config", { default: false, shown });
+  autoReloadConfig: SettingRow<boolean> = bool("auto_reload_config", { default: false, shown });
 }
 
 class PortRows {
   /** The port for [xDS](../operating/xds.md) with TLS. Default: 8503 on a server that has a certificate. */
-  grpcTls: Row<number> = port("ports.grpc_tls", { unset: (reader) => (reader.bool("server") ? 8503 : -1) });
+  grpcTls: SettingRow<number> = port("ports.grpc_tls", { unset: (reader) => (reader.bool("server") ? 8503 : -1) });
   /** The port of this listener. -1 disables it. */
-  dns: Row<number> = port("ports.dns", { default: 8600, shown: "DNSPort" });
+  dns: SettingRow<number> = port("ports.dns", { default: 8600, shown: "DNSPort" });
   /** The port of this listener. -1 disables it. */
-  http: Row<number> = port("ports.http", { default: 8500, shown: "HTTPPort" });
+  http: SettingRow<number> = port("ports.http", { default: 8500, shown: "HTTPPort" });
   /** The port of this listener. -1 disables it. */
-  https: Row<number> = port("ports.https", { default: -1, shown: "HTTPSPort" });
+  https: SettingRow<number> = port("ports.https", { default: -1, shown: "HTTPSPort" });
   /** The port for [xDS](../operating/xds.md) without TLS. -1 disables it. */
-  grpc: Row<number> = port("ports.grpc", { default: -1, dev: 8502 });
+  grpc: SettingRow<number> = port("ports.grpc", { default: -1, dev: 8502 });
   /** The port for DNS over TLS. -1 disables it. */
-  dnsTls: Row<number> = port("ports.dns_tls", { default: -1 });
+  dnsTls: SettingRow<number> = port("ports.dns_tls", { default: -1 });
   /** The port for Raft and forwarded requests. */
-  server: Row<number> = port("ports.server", { default: 8300, shown: "ServerPort" });
+  server: SettingRow<number> = port("ports.server", { default: 8300, shown: "ServerPort" });
   /** The LAN gossip port. With -1, a client agent polls a server instead. */
-  serfLan: Row<number> = port("ports.serf_lan", { default: 8301, shown: "SerfPortLAN" });
+  serfLan: SettingRow<number> = port("ports.serf_lan", { default: 8301, shown: "SerfPortLAN" });
   /** The WAN gossip port. -1 disables the WAN pool. */
-  serfWan: Row<number> = port("ports.serf_wan", { default: 8302, shown: "SerfPortWAN" });
+  serfWan: SettingRow<number> = port("ports.serf_wan", { default: 8302, shown: "SerfPortWAN" });
   // ---- Other datacenters
   /** The port of this server's gateway. -1 disables it. */
-  gateway: Row<number> = port("ports.gateway", { default: -1 });
+  gateway: SettingRow<number> = port("ports.gateway", { default: -1 });
   // ---- Identity and addresses
   /** The range of ports assigned to sidecar definitions. */
-  sidecarMin: Row<number> = port("ports.sidecar_min_port", { default: 21_000, shown: "ConnectSidecarMinPort" });
+  sidecarMin: SettingRow<number> = port("ports.sidecar_min_port", { default: 21_000, shown: "ConnectSidecarMinPort" });
   /** The range of ports assigned to sidecar definitions. */
-  sidecarMax: Row<number> = port("ports.sidecar_max_port", { default: 21_255, shown: "ConnectSidecarMaxPort" });
+  sidecarMax: SettingRow<number> = port("ports.sidecar_max_port", { default: 21_255, shown: "ConnectSidecarMaxPort" });
   /** The range of ports for [checks through a sidecar](../sidecars.md#health-checks-through-the-sidecar). */
-  exposeMin: Row<number> = port("ports.expose_min_port", { default: 21_500, shown: "ExposeMinPort" });
+  exposeMin: SettingRow<number> = port("ports.expose_min_port", { default: 21_500, shown: "ExposeMinPort" });
   /** The range of ports for [checks through a sidecar](../sidecars.md#health-checks-through-the-sidecar). */
-  exposeMax: Row<number> = port("ports.expose_max_port", { default: 21_755, shown: "ExposeMaxPort" });
+  exposeMax: SettingRow<number> = port("ports.expose_max_port", { default: 21_755, shown: "ExposeMaxPort" });
 }
 
 class UnixSocketRows {
   /** The owner of the agent's Unix sockets, as a name or an ID. */
-  user: Row<string> = string("unix_sockets.user", { shown });
+  user: SettingRow<string> = string("unix_sockets.user", { shown });
   /** The owner of the agent's Unix sockets, as a name or an ID. */
-  group: Row<string> = string("unix_sockets.group", { shown });
+  group: SettingRow<string> = string("unix_sockets.group", { shown });
   /** Their permission bits, in octal. */
-  mode: Row<string> = string("unix_sockets.mode", { shown });
+  mode: SettingRow<string> = string("unix_sockets.mode", { shown });
 }
 
 /** The name of this agent's datacenter. */

@@ -20,32 +20,32 @@ export interface RowContext {
 }
 
 /** How `DebugConfig` writes a value. `masked` hides what looks like a secret, and `secret` hides everything. */
-export type Form = "plain" | "duration" | "rate" | "cidrs" | "masked" | "secret";
+export type DebugFormat = "plain" | "duration" | "rate" | "cidrs" | "masked" | "secret";
 
 /** A field of the configuration, a key of the files, or both. */
-export interface Row<T = unknown> {
+export interface SettingRow<T = unknown> {
   read(context: RowContext): T;
   key?: { path: string; type: KeyType; options: KeyOptions; read(reader: SettingReader, path: string): unknown };
   shown?: true | string | undefined;
-  form?: Form;
+  form?: DebugFormat;
   /** The keys that `read` computes the field from. They have no fields of their own. */
-  sources?: readonly Row[];
-  block?: { fields: Fields; prefix: string };
+  sources?: readonly SettingRow[];
+  block?: { fields: NamedRows; prefix: string };
 }
 
 /** Rows with the names of their fields, in the order in which they are read. */
-export type Fields = readonly (readonly [name: string, row: Row])[];
+export type NamedRows = readonly (readonly [name: string, row: SettingRow])[];
 /** The fields that a class of rows yields. */
-export type ValuesOf<Rows> = { [Name in keyof Rows]: Rows[Name] extends Row<infer T> ? T : never };
+export type ValuesOf<Rows> = { [Name in keyof Rows]: Rows[Name] extends SettingRow<infer T> ? T : never };
 /** A field that holds the fields of another class of rows. */
-export type Block<Rows> = Row<ValuesOf<Rows>>;
+export type RowGroup<Rows> = SettingRow<ValuesOf<Rows>>;
 
 type KeyOptions = Partial<Omit<KeySpec, "path" | "type" | "reloadable">> & { reload?: boolean };
 
 interface Options<Given, T> extends KeyOptions {
   /** Its name in `DebugConfig`, where a dot nests. With `true`, it is the block's prefix and the field's name. */
   shown?: true | string;
-  form?: Form;
+  form?: DebugFormat;
   /** A default that depends on other keys. */
   unset?(reader: SettingReader): Given;
   /** Checks the value, or converts it to the field's. */
@@ -53,10 +53,14 @@ interface Options<Given, T> extends KeyOptions {
 }
 
 /** Makes a key's row. In a row without a field, `{a,b}` in the path stands for each alternative, as in a shell. */
-type KeyRow<Given> = <T = Given>(path: string, options?: Options<Given, T>) => Row<NoInfer<T>>;
+type KeyRow<Given> = <T = Given>(path: string, options?: Options<Given, T>) => SettingRow<NoInfer<T>>;
 
-function kind<Given>(type: KeyType, read: (reader: SettingReader, path: string) => Given, form?: Form): KeyRow<Given> {
-  return <T>(path: string, options: Options<Given, T> = {}): Row<T> => ({
+function kind<Given>(
+  type: KeyType,
+  read: (reader: SettingReader, path: string) => Given,
+  form?: DebugFormat,
+): KeyRow<Given> {
+  return <T>(path: string, options: Options<Given, T> = {}): SettingRow<T> => ({
     key: { path, type, read, options },
     shown: options.shown,
     form: options.form ?? form ?? "plain",
@@ -94,7 +98,7 @@ export const object: KeyRow<RawObject> = kind("any-map", (reader, path) => reade
 export const objects: KeyRow<RawObject[]> = kind("any-maps", (reader, path) => [...reader.objects(path)], "masked");
 
 /** A key of another type, which only a computed field reads. */
-export const key = (path: string, type: KeyType, options?: KeyOptions): Row =>
+export const key = (path: string, type: KeyType, options?: KeyOptions): SettingRow =>
   kind(type, (reader) => reader.settings.get(path))(path, options);
 
 /** For `{ reload, shown }` in a row's options. */
@@ -117,32 +121,32 @@ export const oneOf =
   };
 
 /** A field that a function computes, with the rows of the keys that only it reads. */
-export const computed = <T>(read: (context: RowContext) => T, sources: readonly Row[] = []): Row<T> => ({
+export const computed = <T>(read: (context: RowContext) => T, sources: readonly SettingRow[] = []): SettingRow<T> => ({
   read,
   sources,
 });
 
 /** A field that holds more fields. `prefix` begins the names in `DebugConfig` that come from theirs. */
-export function block<Rows extends object>(rows: Rows, prefix: string = ""): Block<Rows> {
-  const fields: Fields = Object.entries(rows);
+export function block<Rows extends object>(rows: Rows, prefix: string = ""): RowGroup<Rows> {
+  const fields: NamedRows = Object.entries(rows);
   return { block: { fields, prefix }, read: (context) => readFields(fields, context) as ValuesOf<Rows> };
 }
 
 /** A block that is null, and is not read, unless the condition holds. */
-export const onlyIf = <T>(condition: (context: RowContext) => boolean, row: Row<T>): Row<T | null> => ({
+export const onlyIf = <T>(condition: (context: RowContext) => boolean, row: SettingRow<T>): SettingRow<T | null> => ({
   ...row,
   read: (context) => (condition(context) ? row.read(context) : null),
 });
 
 /** Reads the rows in order, into `values`. */
-export function readFields(fields: Fields, context: RowContext, values: Record<string, unknown> = {}): object {
+export function readFields(fields: NamedRows, context: RowContext, values: Record<string, unknown> = {}): object {
   for (const [name, row] of fields) values[name] = row.read(context);
   // V8 keeps an object that grew by many names as a hash table. Requests read a copy faster.
   return { ...values };
 }
 
 /** Returns the keys of the rows, with those of their blocks and sources. */
-export function keysOf(rows: readonly Row[], keys: KeySpec[] = []): KeySpec[] {
+export function keysOf(rows: readonly SettingRow[], keys: KeySpec[] = []): KeySpec[] {
   for (const row of rows) {
     if (row.key !== undefined) {
       const { type, options } = row.key;

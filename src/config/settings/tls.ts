@@ -1,7 +1,18 @@
 // The rows of TLS. Each listener's settings fall back to `tls.defaults`.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/tls
 import type { SettingReader } from "../setting-reader.ts";
-import { type Block, block, bool, computed, reload, type Row, type RowContext, shown, string, strings } from "./row.ts";
+import {
+  type RowGroup,
+  block,
+  bool,
+  computed,
+  reload,
+  type SettingRow,
+  type RowContext,
+  shown,
+  string,
+  strings,
+} from "./row.ts";
 
 const versions = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
 const cipherSuites = new Set([
@@ -34,14 +45,14 @@ export interface TlsListener {
 
 /** TLS. */
 export class TlsRows {
-  tls: Block<TlsBlockRows> = block(new TlsBlockRows());
+  tls: RowGroup<TlsBlockRows> = block(new TlsBlockRows());
   // ---- Encryption and TLS
   /** The name that checks expect in certificates, with `enable_agent_tls_for_checks`. */
-  serverName: Row<string> = string("server_name", { shown });
+  serverName: SettingRow<string> = string("server_name", { shown });
 }
 
 class TlsBlockRows {
-  internalRpc: Row<TlsListener> = computed(internalRpc, [
+  internalRpc: SettingRow<TlsListener> = computed(internalRpc, [
     /** A PEM file of trusted CAs. */
     string("tls.{defaults,internal_rpc,https}.ca_file", { reload }),
     /** A directory of trusted CAs. */
@@ -71,7 +82,7 @@ class TlsBlockRows {
     /** Refused. It applies only to gRPC, so set it in `tls.grpc`. */
     bool("tls.{defaults,internal_rpc,https}.use_auto_cert"),
   ]);
-  grpc: Row<TlsListener> = computed(grpc, [
+  grpc: SettingRow<TlsListener> = computed(grpc, [
     /** Overrides `tls.defaults` for `ports.grpc_tls`. */
     string("tls.grpc.{ca_file,ca_path,cert_file,key_file,tls_cipher_suites,tls_min_version}", { reload }),
     /** Overrides `tls.defaults` for `ports.grpc_tls`. */
@@ -83,25 +94,28 @@ class TlsBlockRows {
     /** Without `cert_file`, uses the certificate from `init`, `auto_encrypt` or `auto_config`. */
     bool("tls.grpc.use_auto_cert", { reload }),
   ]);
-  https: Row<TlsListener> = computed(({ reader }) => listener(reader, "https"));
+  https: SettingRow<TlsListener> = computed(({ reader }) => listener(reader, "https"));
   // Not in Consul, whose gossip never uses TLS.
   /** Requires TLS and a certificate for gossip, in both directions. */
-  verifyGossip: Row<boolean> = bool("tls.internal_rpc.verify_gossip", { reload });
+  verifyGossip: SettingRow<boolean> = bool("tls.internal_rpc.verify_gossip", { reload });
   /** Uses the keys that [`init`](../operating/init.md) created, and renews the agent's certificate. */
-  isManaged: Row<boolean> = bool("tls.managed");
+  isManaged: SettingRow<boolean> = bool("tls.managed");
   /** [More DNS names](../operating/init.md#your-own-dns-names) for the certificate of a server from `init`. */
-  serverDnsNames: Row<string[]> = strings("tls.server_dns_names", {
+  serverDnsNames: SettingRow<string[]> = strings("tls.server_dns_names", {
     map: (names) => names.map((name) => name.toLowerCase().replace(/\.$/, "")),
   });
   // ---- Services, checks and watches
   /** Uses the agent's certificate and CA for checks. */
-  forChecks: Row<boolean> = bool("enable_agent_tls_for_checks", { default: false, shown: "EnableAgentTLSForChecks" });
+  forChecks: SettingRow<boolean> = bool("enable_agent_tls_for_checks", {
+    default: false,
+    shown: "EnableAgentTLSForChecks",
+  });
   /** This client agent gets its certificate from the servers. */
-  enrols: Row<boolean> = computed(
+  enrols: SettingRow<boolean> = computed(
     ({ reader }) => reader.bool("auto_encrypt.tls") || reader.bool("auto_config.enabled"),
   );
   /** This server gives certificates to client agents. */
-  allowsEnrolment: Row<boolean> = computed(allowsEnrolment);
+  allowsEnrolment: SettingRow<boolean> = computed(allowsEnrolment);
 }
 
 /** True if this server gives certificates to client agents. */

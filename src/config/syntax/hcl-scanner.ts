@@ -1,7 +1,7 @@
 // The tokens of HCL version 1 (https://github.com/hashicorp/hcl/tree/hcl1), which Consul's files, service definitions,
 // config entries and ACL rules are written in.
 import { text } from "../../util/bytes.ts";
-import { ConfigSyntaxError, type Position, PositionCounter, usualCause } from "./raw-value.ts";
+import { ConfigSyntaxError, type TextPosition, PositionCounter, usualCause } from "./raw-value.ts";
 
 export type TokenType = "identifier" | "string" | "number" | "bool" | "end" | "{" | "}" | "[" | "]" | "," | "=";
 
@@ -9,7 +9,7 @@ export interface Token {
   type: TokenType;
   /** The unquoted string, number, boolean or punctuation character. */
   value: string | number | bigint | boolean;
-  position: Position;
+  position: TextPosition;
 }
 
 const identifier = /[\p{L}_][\p{L}\p{Nd}_.-]*/uy;

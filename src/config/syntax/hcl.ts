@@ -9,7 +9,7 @@ import {
   ConfigSyntaxError,
   depthMax,
   type Members,
-  type Position,
+  type TextPosition,
   type Positions,
   type RawDocument,
   type RawObject,
@@ -57,7 +57,7 @@ class HclParser {
   #items(closing: "}" | "end", depth: number): RawObject {
     if (depth > depthMax) throw new ConfigSyntaxError(this.#token.position, `nested deeper than ${depthMax}`);
     const object: RawObject = Object.create(null);
-    const positions = new Map<string, Position>();
+    const positions = new Map<string, TextPosition>();
     this.#positions.set(object, positions);
     const assigned = this.#options.refuseDuplicates ? new Set<string>() : null;
     while (this.#token.type !== closing) {
@@ -67,7 +67,7 @@ class HclParser {
     return object;
   }
 
-  #item(object: RawObject, positions: Map<string, Position>, assigned: Set<string> | null, depth: number): void {
+  #item(object: RawObject, positions: Map<string, TextPosition>, assigned: Set<string> | null, depth: number): void {
     const keys: Token[] = [];
     while (this.#token.type === "identifier" || this.#token.type === "string") keys.push(this.#advance());
     const first = keys[0];
@@ -116,7 +116,7 @@ class HclParser {
     return block;
   }
 
-  #addBlock(object: RawObject, key: string, block: RawObject, position: Position): void {
+  #addBlock(object: RawObject, key: string, block: RawObject, position: TextPosition): void {
     if (this.#options.members) return this.#options.members.add(object, key, block);
     const present = object[key];
     if (present !== undefined && !(present instanceof BlockList)) throw mixed(key, position);
@@ -126,7 +126,7 @@ class HclParser {
     object[key] = list;
   }
 
-  #assign(object: RawObject, key: string, value: RawValue, position: Position): void {
+  #assign(object: RawObject, key: string, value: RawValue, position: TextPosition): void {
     if (this.#options.members) return this.#options.members.add(object, key, value);
     const present = object[key];
     if (present instanceof BlockList) throw mixed(key, position);
@@ -194,6 +194,6 @@ function shown({ type, value }: Token): string {
 const withAdvice = (reason: string): string =>
   reason.includes(HIDDEN) ? `${reason}; the word may be a secret: write a value as key = "value"` : reason;
 
-function mixed(key: string, position: Position): ConfigSyntaxError {
+function mixed(key: string, position: TextPosition): ConfigSyntaxError {
   return new ConfigSyntaxError(position, `key '${key}' is given both as a block and as a value`);
 }

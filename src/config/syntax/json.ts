@@ -6,7 +6,7 @@ import {
   ConfigSyntaxError,
   depthMax,
   type Members,
-  type Position,
+  type TextPosition,
   PositionCounter,
   type Positions,
   type RawDocument,
@@ -98,7 +98,7 @@ class ConfigJsonParser {
     const start = this.#counter.position(this.#at);
     this.#enter(depth);
     const object: RawObject = Object.create(null);
-    const positions = new Map<string, Position>([["", start]]);
+    const positions = new Map<string, TextPosition>([["", start]]);
     this.#positions.set(object, positions);
     if (this.#peek() === "}") {
       this.#at += 1;

@@ -3,7 +3,7 @@
 // (`blocksOf`) or plain data (`plain`).
 
 /** A line and a column, both from 1; columns count Unicode characters. */
-export interface Position {
+export interface TextPosition {
   line: number;
   column: number;
 }
@@ -22,7 +22,7 @@ export class BlockList {
 }
 
 /** The source position of each object's keys, in order. The key "" holds the position of the object itself. */
-export type Positions = WeakMap<object, Map<string, Position>>;
+export type Positions = WeakMap<object, Map<string, TextPosition>>;
 
 /** Every key and value of each object in source order, with the repeated keys that the object itself cannot hold. */
 export class Members {
@@ -48,10 +48,10 @@ export interface RawDocument {
 /** A syntax error. As in HCL, the message begins with the position: `At 3:14: ...`. */
 export class ConfigSyntaxError extends Error {
   override readonly name: string = "ConfigSyntaxError";
-  readonly position: Position;
+  readonly position: TextPosition;
   /** True if the text ended where more was expected. */
   readonly isAtEnd: boolean;
-  constructor(position: Position, reason: string, isAtEnd: boolean = false) {
+  constructor(position: TextPosition, reason: string, isAtEnd: boolean = false) {
     super(`At ${position.line}:${position.column}: ${reason}`);
     this.position = position;
     this.isAtEnd = isAtEnd;
@@ -76,7 +76,7 @@ export class PositionCounter {
   }
 
   /** The position of the UTF-16 unit `at`. */
-  position(at: number): Position {
+  position(at: number): TextPosition {
     if (at < this.#at) {
       this.#at = 0;
       this.#line = 1;

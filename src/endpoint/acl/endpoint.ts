@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type TokenSecret, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { AclAction, CommandResult } from "../../state/command.ts";
-import type { Read } from "../../state/reads/results.ts";
+import type { StoreRead } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError, refused } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";
@@ -23,7 +23,7 @@ export function requireAclId(id: string, noun: string): string {
 export function aclQuery<A, R>(
   name: string,
   gateway: GatewayRoute,
-  run: (state: StateStore, args: A) => Read<R>,
+  run: (state: StateStore, args: A) => StoreRead<R>,
 ): QueryEndpoint<A, R> {
   const key = (args: A): string => keyOf(name, JSON.stringify(args));
   return { kind: "query", name, gateway, acl: {}, needs: aclRead, visible: everything, run, key };

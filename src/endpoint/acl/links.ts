@@ -1,7 +1,7 @@
 // The links from tokens and roles to policies and roles. A write resolves them to IDs. A read fills in the current
 // names and leaves out the links whose target was deleted.
 import { normalizeIdentities } from "../../acl/identities.ts";
-import type { Read } from "../../state/reads/results.ts";
+import type { StoreRead } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../../state/tables/acl-policies.ts";
 import { ACL_ROLES_TOPIC, aclRoleTopic } from "../../state/tables/acl-roles.ts";
@@ -36,7 +36,7 @@ export function resolveGrants(
 function resolve(
   noun: string,
   links: readonly AclLink[] | undefined,
-  find: (link: AclLink) => Read<AclLink | null>,
+  find: (link: AclLink) => StoreRead<AclLink | null>,
 ): AclLink[] {
   const found = new Map<string, AclLink>();
   for (const link of links ?? []) {
@@ -63,7 +63,7 @@ export function withCurrentLinks<T extends LinkedGrants>(state: StateStore, row:
 }
 
 /** Builds an answer from a whole table, and makes it depend on all policies and roles too. */
-export const linkedRead = <T>(state: StateStore, read: Read<unknown>, value: T): Read<T> =>
+export const linkedRead = <T>(state: StateStore, read: StoreRead<unknown>, value: T): StoreRead<T> =>
   state.alsoOn({ ...read, value }, [ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC]);
 
 /** The topics of the policies and roles that stored rows link to. Missing ones count, as replication may bring them. */
@@ -74,7 +74,7 @@ export const linkedTopics = (rows: readonly (LinkedGrants | null)[]): string[] =
   ]);
 
 /** Builds an answer from one part of a table, whose stored rows are `rows`. */
-export const linkedPart = <T>(state: StateStore, part: string, rows: readonly LinkedGrants[], value: T): Read<T> =>
+export const linkedPart = <T>(state: StateStore, part: string, rows: readonly LinkedGrants[], value: T): StoreRead<T> =>
   state.alsoOn({ value, index: 1, topics: [] }, [part, ...linkedTopics(rows)]);
 
 /** Builds a list filter for links to `id`. The empty ID matches everything. @throws OperationalError `refused` */

@@ -6,11 +6,11 @@ import { identityCount } from "../../acl/many-identities.ts";
 import type { Rights } from "../../acl/rights.ts";
 import { previewTemplate } from "../../acl/template-preview.ts";
 import { aclPartTopic } from "../../state/acl/grant-form.ts";
-import type { Read } from "../../state/reads/results.ts";
+import type { StoreRead } from "../../state/reads/results.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import { ACL_TOKENS_TOPIC } from "../../state/tables/acl-tokens.ts";
-import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, AclToken } from "../../types/acl.ts";
+import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, StoredToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
 import { finish, type Work } from "../../util/interruptible-work.ts";
@@ -21,7 +21,7 @@ import { aclQuery, requireAclId } from "./endpoint.ts";
 import { linkedPart, linkedRead, linkedTopics, linksTo, withCurrentLinks } from "./links.ts";
 
 /** A token. If requested, it includes the policies and roles that its rules come from. */
-export type TokenDetails = AclToken & { ExpandedPolicies?: AclPolicy[]; ExpandedRoles?: AclRole[] };
+export type TokenDetails = StoredToken & { ExpandedPolicies?: AclPolicy[]; ExpandedRoles?: AclRole[] };
 
 /** The filters of the token list. An empty one matches every token. */
 interface TokenFilters extends ForPrimary {
@@ -34,19 +34,23 @@ interface TokenFilters extends ForPrimary {
 type GetArgs = ForPrimary & { id: string; expanded: boolean };
 
 /** Whether a request may see a token. The primary's local tokens do not exist for other datacenters. */
-export const isInReach = (token: AclToken | null, { forwarded }: ForPrimary): token is AclToken =>
+export const isInReach = (token: StoredToken | null, { forwarded }: ForPrimary): token is StoredToken =>
   token !== null && (forwarded === undefined || !token.Local);
 
 const seesSecrets = (rights: Rights): boolean => rights.allows("acl", "", "write");
-const hidden = (token: AclToken): AclToken => ({ ...token, SecretID: HIDDEN_SECRET });
+const hidden = (token: StoredToken): StoredToken => ({ ...token, SecretID: HIDDEN_SECRET });
 
 /** Making a synthetic policy takes about as long as handling this many rows. */
 const SYNTHETIC_ROWS = 32;
 
-const rolesOf = (state: StateStore, token: AclToken): AclRole[] =>
+const rolesOf = (state: StateStore, token: StoredToken): AclRole[] =>
   (token.Roles ?? []).flatMap(({ ID }) => state.aclRole(ID).value ?? []);
 
-function tokenRead(state: StateStore, args: GetArgs, showsSecret: boolean): Read<Work<Shown<TokenDetails | null>>> {
+function tokenRead(
+  state: StateStore,
+  args: GetArgs,
+  showsSecret: boolean,
+): StoreRead<Work<Shown<TokenDetails | null>>> {
   const read = state.aclToken(requireAclId(args.id, "Accessor"));
   const token = isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null;
   const roles = token !== null && args.expanded ? rolesOf(state, token) : [];
@@ -77,7 +81,7 @@ export const aclTokenGet: QueryEndpoint<GetArgs, TokenDetails | null> = {
 };
 
 /** The token with this secret. Anyone who knows the secret may read it. */
-export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclToken | null> = {
+export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, StoredToken | null> = {
   kind: "query",
   name: "acl.token-self",
   gateway: { route: "/v1/acl/token/self" },
@@ -93,7 +97,7 @@ export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclTok
 };
 
 /** The tokens that match the filter. As in Consul, only one may be given. */
-export const aclTokenList: QueryEndpoint<TokenFilters, AclToken[]> = {
+export const aclTokenList: QueryEndpoint<TokenFilters, StoredToken[]> = {
   ...aclQuery("acl.token-list", { route: "/v1/acl/tokens" }, (state, args: TokenFilters) => {
     if ([args.policy, args.role, args.serviceName, args.authMethod].filter(Boolean).length > 1)
       throw new OperationalError(
@@ -105,7 +109,7 @@ export const aclTokenList: QueryEndpoint<TokenFilters, AclToken[]> = {
     const method = fold(args.authMethod);
     const service = fold(args.serviceName);
     const read = state.aclTokens();
-    const matches = (token: AclToken): boolean => hasPolicy(token.Policies) && hasRole(token.Roles);
+    const matches = (token: StoredToken): boolean => hasPolicy(token.Policies) && hasRole(token.Roles);
     const stored = read.value
       .filter((token) => isInReach(token, args) && (method === "" || fold(token.AuthMethod ?? "") === method))
       .filter((token) => service === "" || servicesOf(token).includes(service))
@@ -135,7 +139,7 @@ function servicesOf({ ServiceIdentities = [], TemplatedPolicies = [] }: AclGrant
 }
 
 /** It reads the store at once, and leaves the synthetic policies to the work. */
-function expand(state: StateStore, token: AclToken, roles: readonly AclRole[]): Work<TokenDetails> {
+function expand(state: StateStore, token: StoredToken, roles: readonly AclRole[]): Work<TokenDetails> {
   const ExpandedRoles = roles.map((role) => withCurrentLinks(state, role));
   const owners = [token, ...roles];
   const stored = owners.map(({ Policies = [] }) => Policies.flatMap(({ ID }) => state.aclPolicy(ID).value ?? []));

@@ -6,7 +6,7 @@ import { nothingToDelete } from "../../state/acl/rows.ts";
 import { bootstrapRefusal } from "../../state/acl/tokens.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import { OperationalError, refused } from "../../types/error.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
@@ -38,7 +38,7 @@ interface TokenDraft extends LinkedGrants, ForPrimary {
 type ByAccessor = ForPrimary & { id: string };
 
 /** The result of a command that has written a token. */
-export function writtenToken(state: StateStore, id: string): AclToken | null {
+export function writtenToken(state: StateStore, id: string): StoredToken | null {
   const token = state.aclToken(id).value;
   return token && withCurrentLinks(state, token);
 }
@@ -49,7 +49,7 @@ export const NO_SUCH_TOKEN = "token does not exist: ACL not found";
 const isLocal = ({ id }: ByAccessor, state: StateStore): boolean => state.aclToken(id).value?.Local === true;
 
 /** Creates a token. */
-export const aclTokenCreate: CommandEndpoint<TokenDraft, AclToken> = aclCommand({
+export const aclTokenCreate: CommandEndpoint<TokenDraft, StoredToken> = aclCommand({
   name: "acl.token-create",
   gateway: { route: "/v1/acl/token", isWrite: true, values: null },
   type: "acl.token-set",
@@ -69,7 +69,7 @@ export const aclTokenCreate: CommandEndpoint<TokenDraft, AclToken> = aclCommand(
 });
 
 /** Replaces a token's description and grants. */
-export const aclTokenUpdate: CommandEndpoint<TokenDraft, AclToken> = aclCommand({
+export const aclTokenUpdate: CommandEndpoint<TokenDraft, StoredToken> = aclCommand({
   name: "acl.token-update",
   gateway: { route: "/v1/acl/token/*", isWrite: true, values: null },
   type: "acl.token-set",
@@ -101,9 +101,9 @@ export const aclTokenUpdate: CommandEndpoint<TokenDraft, AclToken> = aclCommand(
 });
 
 /** Copies a token under new IDs. The copy expires with the original. */
-export const aclTokenClone: CommandEndpoint<ByAccessor & { description: string }, AclToken> = aclCommand<
+export const aclTokenClone: CommandEndpoint<ByAccessor & { description: string }, StoredToken> = aclCommand<
   ByAccessor & { description: string },
-  AclToken
+  StoredToken
 >({
   name: "acl.token-clone",
   gateway: { route: "/v1/acl/token/*", isWrite: true, values: null },
@@ -144,7 +144,7 @@ export const aclTokenDelete: CommandEndpoint<ByAccessor, true> = aclCommand({
 });
 
 /** Creates the first management token. It works once, and once more after each reset. */
-export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, AclToken> = aclCommand({
+export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, StoredToken> = aclCommand({
   name: "acl.bootstrap",
   gateway: { route: "/v1/acl/bootstrap", isWrite: true, values: null },
   type: "acl.bootstrap",
@@ -167,7 +167,7 @@ export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, AclToken> = 
   result: writtenToken,
 });
 
-function liveToken({ state, wallMs }: PrepareContext, args: ByAccessor): AclToken | null {
+function liveToken({ state, wallMs }: PrepareContext, args: ByAccessor): StoredToken | null {
   const token = state.aclToken(requireAclId(args.id, "Accessor")).value;
   return isInReach(token, args) && (token.ExpirationTime ?? Infinity) > wallMs ? token : null;
 }
@@ -179,7 +179,7 @@ function givenId(field: string, id: string): string {
   return id;
 }
 
-function expiryOf({ ExpirationTime, ExpirationTTL }: TokenDraft, nowMs: number): Pick<AclToken, "ExpirationTime"> {
+function expiryOf({ ExpirationTime, ExpirationTTL }: TokenDraft, nowMs: number): Pick<StoredToken, "ExpirationTime"> {
   if (ExpirationTTL < 0) throw refused(`Token Expiration TTL '${formatDuration(ExpirationTTL)}' should be > 0`);
   if (ExpirationTTL === 0 && ExpirationTime === null) return {};
   if (ExpirationTTL !== 0 && ExpirationTime !== null)
@@ -194,7 +194,7 @@ function expiryOf({ ExpirationTime, ExpirationTTL }: TokenDraft, nowMs: number):
 }
 
 /** The expiry of a token that lives for `ttlMs`. @throws OperationalError `refused` */
-export function expiryAfter(nowMs: number, ttlMs: number): Pick<AclToken, "ExpirationTime"> {
+export function expiryAfter(nowMs: number, ttlMs: number): Pick<StoredToken, "ExpirationTime"> {
   if (nowMs + ttlMs > TIME_MAX_MS) throw refused("ExpirationTime cannot be after the year 9999");
   return { ExpirationTime: Math.round(nowMs + ttlMs) };
 }

@@ -1,6 +1,6 @@
 // `alerts`: lists the open alerts, tests a receiver, and retires a service. Not in Consul.
 import { count, duration } from "../../causes/words.ts";
-import { CliError, type Command } from "../../cli/command.ts";
+import { CliError, type CliCommand } from "../../cli/command.ts";
 import { attempt } from "../../cli/error-text.ts";
 import { printableLine } from "../../cli/escape-control-characters.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
@@ -10,7 +10,7 @@ import type { AlertDelivery } from "../../types/alerts.ts";
 const deliveryText = ({ Receiver, State, LastError }: AlertDelivery): string =>
   State === "delivered" ? Receiver : `${Receiver} (${State}${LastError && `: ${LastError}`})`;
 
-const list: Command = {
+const list: CliCommand = {
   name: "alerts list",
   synopsis: "Lists the open alerts, and who got them",
   help: `Shows the alerts that the token may see. Trouble with a receiver goes to
@@ -48,7 +48,7 @@ alerts.`,
   },
 };
 
-const test: Command = {
+const test: CliCommand = {
   name: "alerts test",
   synopsis: "Sends a test message to a receiver",
   operands: "[options] RECEIVER",
@@ -64,7 +64,7 @@ const test: Command = {
   },
 };
 
-const retire: Command = {
+const retire: CliCommand = {
   name: "alerts retire",
   synopsis: "Retires a service, so that its removal raises no alert",
   operands: "[options] SERVICE",
@@ -85,7 +85,7 @@ again. It needs write permission for the service.`,
 };
 
 /** The group and its commands. */
-export const alertCommands: readonly Command[] = [
+export const alertCommands: readonly CliCommand[] = [
   { name: "alerts", synopsis: "Shows alerts and tests their receivers" },
   list,
   retire,

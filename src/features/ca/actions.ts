@@ -9,7 +9,7 @@ import { newRequest, type Origin, READ_NOW } from "../../rpc/request.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import { caRoots, requireAuthority } from "./endpoints.ts";
-import type { Introduction, Welcome } from "./enrolment-call.ts";
+import type { Introduction, EnrolmentReply } from "./enrolment-call.ts";
 import { caOf, leafCaches } from "./parts.ts";
 import type { CaChange } from "./server-ca.ts";
 import { checkHolder, type Issued, type SigningRequest } from "./signing-request.ts";
@@ -83,7 +83,7 @@ export const caSign: AgentAction<SigningRequest, Issued> = {
 };
 
 /** Enrols a client agent under auto_config. The leader verifies the intro token, which stands in for an ACL token. */
-export const caIntroduce: AgentAction<Introduction, Welcome> = {
+export const caIntroduce: AgentAction<Introduction, EnrolmentReply> = {
   ...ON_LEADER,
   isWrite: true,
   name: "ca.introduce",

@@ -20,7 +20,7 @@ import {
 } from "./enrolment-call.ts";
 import type { Enrolment } from "./enrolment-server.ts";
 import { withoutIssuers } from "./root-rotation.ts";
-import { type HeldCertificate, loadCertificate, saveCertificate } from "./saved-certificate.ts";
+import { type CertificateWithKey, loadCertificate, saveCertificate } from "./saved-certificate.ts";
 import { clockFloor, leafRenewalTime } from "./service-certificates.ts";
 import type { Issued, SigningRequest } from "./signing-request.ts";
 
@@ -46,7 +46,7 @@ export class ClientCertificate {
   readonly #agent: Agent;
   readonly #configuredServers: () => Promise<string[]>;
   readonly #stopping = new AbortController();
-  #held: HeldCertificate | null = null;
+  #held: CertificateWithKey | null = null;
   #renewAtMs = 0;
   #floorMs = 0;
   #hasLoadFailed = false;
@@ -116,7 +116,7 @@ export class ClientCertificate {
   }
 
   /** Waits until the roots change or the renewal is due, and returns their index. */
-  async #watchRoots({ rootId }: HeldCertificate, since: number, isFailing: boolean): Promise<number> {
+  async #watchRoots({ rootId }: CertificateWithKey, since: number, isFailing: boolean): Promise<number> {
     const { platform, random, lan } = this.#agent;
     const waitMs = Math.max(1, Math.min(WATCH_MS, this.#renewAtMs - platform.wall()));
     const read = { ...READ_NOW, index: since, waitMs, onGone: onAbort(this.#stopping.signal) };
@@ -160,7 +160,7 @@ export class ClientCertificate {
     );
   }
 
-  #use(held: HeldCertificate): void {
+  #use(held: CertificateWithKey): void {
     const { platform, random } = this.#agent;
     this.#options.tls.setCertificate(held.chain, held.key);
     this.#options.tls.setRoots(held.roots);

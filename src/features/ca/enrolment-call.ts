@@ -28,7 +28,7 @@ export interface Introduction {
 }
 
 /** The servers' reply to an introduction. */
-export interface Welcome {
+export interface EnrolmentReply {
   readonly issued: Issued;
   /** In the form of a configuration file. Null unless they were asked for. */
   readonly settings: UserMap<unknown> | null;
@@ -41,9 +41,9 @@ export const introductionIn = (path: string, bytes: Uint8Array): Uint8Array | nu
     : null;
 
 /** Sends an introduction to one server. */
-export async function introduce(peers: Peers, address: string, introduction: Introduction): Promise<Welcome> {
+export async function introduce(peers: Peers, address: string, introduction: Introduction): Promise<EnrolmentReply> {
   const reply = await peers.call(address, ENROLL_PATH, concat([INTRODUCTION, encode(introduction)]), ENROLL_MS);
-  return decode(decodeReply(reply)) as Welcome;
+  return decode(decodeReply(reply)) as EnrolmentReply;
 }
 
 /** Generates a client agent's key and signing request, with the names that Consul gives it. */

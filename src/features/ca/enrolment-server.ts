@@ -17,7 +17,7 @@ import { quote } from "../../util/quote.ts";
 import { flag, record, text } from "../../util/shape-check.ts";
 import type { Authenticator } from "../login/verifiers/authenticator.ts";
 import { caIntroduce, caSign } from "./actions.ts";
-import type { Introduction, Welcome } from "./enrolment-call.ts";
+import type { Introduction, EnrolmentReply } from "./enrolment-call.ts";
 import type { ServerCa } from "./server-ca.ts";
 import { checkHolder, type Issued, type SigningRequest } from "./signing-request.ts";
 
@@ -65,7 +65,7 @@ export class EnrolmentServer {
   }
 
   /** Checks an introduction and grants it, on the leader. */
-  async welcome(introduction: Introduction): Promise<Welcome> {
+  async welcome(introduction: Introduction): Promise<EnrolmentReply> {
     if (introductionForm(introduction) !== null) throw malformedCall();
     const { log } = this.#agent;
     const { node, csr, wantsSettings } = introduction;

@@ -3,12 +3,12 @@ import type { QueryOptions } from "../../rpc/answer.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { LeafCertificate } from "../../types/ca.ts";
 import { assert } from "../../util/assert.ts";
-import type { Introduction, Welcome } from "./enrolment-call.ts";
+import type { Introduction, EnrolmentReply } from "./enrolment-call.ts";
 import type { ServerCa } from "./server-ca.ts";
 
 interface ServerParts {
   readonly authority: ServerCa;
-  readonly enrolment: { welcome(introduction: Introduction): Promise<Welcome> };
+  readonly enrolment: { welcome(introduction: Introduction): Promise<EnrolmentReply> };
 }
 
 interface LeafCache {

@@ -8,11 +8,11 @@ import type { Issued } from "./signing-request.ts";
 const BLOB = "auto-certificate.json";
 
 /** A certificate with its private key. */
-export interface HeldCertificate extends Issued {
+export interface CertificateWithKey extends Issued {
   readonly key: string;
 }
 
-const form = record<HeldCertificate>({
+const form = record<CertificateWithKey>({
   key: text,
   chain: text,
   uri: text,
@@ -27,18 +27,18 @@ const namesOf = ({ nodeName, datacenter, enrolment }: AgentConfig): string =>
   [nodeName, datacenter, ...enrolment.dnsNames, ...enrolment.ipAddresses].join(" ");
 
 /** Replaces the saved certificate. */
-export const saveCertificate = (blobs: Blobs, config: AgentConfig, held: HeldCertificate): Promise<void> =>
+export const saveCertificate = (blobs: Blobs, config: AgentConfig, held: CertificateWithKey): Promise<void> =>
   blobs.write(BLOB, bytes.utf8(JSON.stringify({ held, names: namesOf(config) })));
 
 /** Null if the file is missing or damaged. `isOutdated` means that the configured names have changed since. */
 export async function loadCertificate(
   blobs: Blobs,
   config: AgentConfig,
-): Promise<{ held: HeldCertificate; isOutdated: boolean } | null> {
+): Promise<{ held: CertificateWithKey; isOutdated: boolean } | null> {
   const file = await blobs.read(BLOB);
   if (file === null) return null;
   try {
-    const { held, names } = JSON.parse(bytes.text(file)) as { held: HeldCertificate; names: unknown };
+    const { held, names } = JSON.parse(bytes.text(file)) as { held: CertificateWithKey; names: unknown };
     return form(held) === null ? { held, isOutdated: names !== namesOf(config) } : null;
   } catch {
     return null;

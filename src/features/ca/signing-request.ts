@@ -4,16 +4,16 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import { DNS_NAME, isReservedName } from "../../config/server-names.ts";
 import { invalid } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
-import { loadPki, type Names, type Subject } from "./pki/index.ts";
+import { loadPki, type CertificateNames, type CertificateSubject } from "./pki/index.ts";
 
 /** Whom a certificate is for. The token needs write access to this service or node. */
-export interface Holder {
+export interface CertificateHolderId {
   readonly kind: "service" | "node";
   readonly name: string;
 }
 
 /** A holder and its PKCS #10 request. */
-export interface SigningRequest extends Holder {
+export interface SigningRequest extends CertificateHolderId {
   readonly csr: string;
 }
 
@@ -36,7 +36,7 @@ const HOLDER_NAME = /^\w[\w.-]{0,255}$/;
 const CSR_LENGTH_MAX = 16 * 1024;
 
 /** @throws OperationalError `invalid-request` if the holder cannot have a SPIFFE ID. */
-export function checkHolder({ kind, name }: Holder): void {
+export function checkHolder({ kind, name }: CertificateHolderId): void {
   if ((kind !== "service" && kind !== "node") || typeof name !== "string")
     throw invalid("a certificate must be for a service or a node");
   if (!HOLDER_NAME.test(name))
@@ -46,14 +46,14 @@ export function checkHolder({ kind, name }: Holder): void {
 }
 
 /** The path of a holder's SPIFFE ID. */
-export const spiffePath = ({ kind, name }: Holder, datacenter: string): string =>
+export const spiffePath = ({ kind, name }: CertificateHolderId, datacenter: string): string =>
   kind === "service" ? `/ns/default/dc/${datacenter}/svc/${name}` : `/agent/client/dc/${datacenter}/id/${name}`;
 
 /** Generates a key and a request for it. The CA fills in its trust domain, which a new agent does not know. */
 export async function newSigningRequest(
-  holder: Holder,
+  holder: CertificateHolderId,
   datacenter: string,
-  names: Partial<Names> = {},
+  names: Partial<CertificateNames> = {},
 ): Promise<{ key: string; request: SigningRequest }> {
   checkHolder(holder);
   const pki = await loadPki();
@@ -66,7 +66,7 @@ export async function newSigningRequest(
 }
 
 /** Parses a request. @throws OperationalError `invalid-request` if it asks for anything that is not allowed. */
-export async function acceptedSubject(request: SigningRequest, config: AgentConfig): Promise<Subject> {
+export async function acceptedSubject(request: SigningRequest, config: AgentConfig): Promise<CertificateSubject> {
   checkHolder(request);
   if (typeof request.csr !== "string" || request.csr.length > CSR_LENGTH_MAX)
     throw invalid(`the CSR must be PEM text of at most ${CSR_LENGTH_MAX} characters`);

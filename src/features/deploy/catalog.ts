@@ -3,7 +3,7 @@ import { aggregateStatus } from "../../check/status-and-thresholds.ts";
 import { isMaintenanceId } from "../../types/maintenance.ts";
 import type { CliIo } from "../../cli/io.ts";
 import { within } from "../../client/clock.ts";
-import type { Client } from "../../client/command-client.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import { isOutage } from "../../client/outage.ts";
 import type { ClientError, Read } from "../../client/transport.ts";
 import type { ServiceEntry } from "../../client/types.ts";
@@ -13,7 +13,7 @@ export const PAUSE_MS = 100;
 
 /** An agent and a clock. */
 export interface Means {
-  readonly client: Client;
+  readonly client: CommandClient;
   readonly io: CliIo;
 }
 

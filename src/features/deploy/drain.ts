@@ -1,6 +1,6 @@
 // `services drain`: takes an instance out of discovery and waits for its callers, or brings it back.
 import { serviceMaintenanceId } from "../../types/maintenance.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../cli/command.ts";
 import { attempt, failed } from "../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
 import { ANSWER_MS } from "../../client/retries-and-timeouts.ts";
@@ -8,13 +8,13 @@ import { URL_NODE } from "../../types/url-node.ts";
 import { limited, type Means } from "./catalog.ts";
 import { durationFlag, durationText, graceFlag, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
 import { graceOf } from "./grace.ts";
-import { clearIntents, type Drain, takeOut } from "./take-out.ts";
+import { clearIntents, type DrainRequest, takeOut } from "./take-out.ts";
 import { TIMEOUT_MS, waitAndReport, warnOfReasons } from "./wait.ts";
 
 const IS_LAST = 2;
 
 /** The command. */
-export const servicesDrain: Command = {
+export const servicesDrain: CliCommand = {
   name: "services drain",
   synopsis: "Takes an instance out of discovery, and waits for its callers",
   help: `Puts an instance of this agent into maintenance, and returns when callers have
@@ -67,7 +67,7 @@ time, and 1 for an error.`,
 async function instanceAt(
   { client, io }: Means,
   id: string,
-): Promise<Pick<Drain, "service" | "isInCatalog" | "wasInMaintenance">> {
+): Promise<Pick<DrainRequest, "service" | "isInCatalog" | "wasInMaintenance">> {
   const local = await attempt(`Error reading the instance ${id}`, () =>
     limited(io, ANSWER_MS, null, (signal) => client.agent.serviceHealth(id, { signal })),
   );
@@ -82,7 +82,7 @@ async function instanceAt(
 async function drainAndReport(
   call: Invocation,
   means: Means,
-  drain: Drain,
+  drain: DrainRequest,
   { graceMs, isJson }: { graceMs: number | undefined; isJson: boolean },
   signal: AbortSignal,
 ): Promise<number> {

@@ -10,7 +10,7 @@ import { errorMeans } from "../../types/error-phrases.ts";
 import { hex } from "../../util/bytes.ts";
 import { isDiscovered, limited, mayPass, type Means, PAUSE_MS, untilCatalog } from "./catalog.ts";
 import { durationText } from "./flags.ts";
-import type { Probe } from "./probe.ts";
+import type { ProgramProbe } from "./probe.ts";
 
 /** The TTL lasts for this many heartbeats. */
 const BEATS_PER_TTL = 3;
@@ -28,7 +28,7 @@ const NOT_YET = 'The program has not passed its check yet. The log of "proconsul
 export interface PresenceOptions {
   readonly service: RegisteredService;
   /** Null if the program is healthy while it runs. */
-  readonly probe: Probe | null;
+  readonly probe: ProgramProbe | null;
   readonly intervalMs: number;
   readonly checkTimeoutMs: number;
   say(line: string): void;

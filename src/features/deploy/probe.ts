@@ -7,17 +7,17 @@ import { reasonOf } from "../../util/error-reason.ts";
 import { limited } from "./catalog.ts";
 
 /** Checks once, for at most `timeoutMs`. Never rejects. */
-export type Probe = (timeoutMs: number, signal: AbortSignal) => Promise<CheckOutcome>;
+export type ProgramProbe = (timeoutMs: number, signal: AbortSignal) => Promise<CheckOutcome>;
 
 /** What the flags say about the program. */
-export interface Target {
+export interface ProbeTarget {
   readonly check: string | undefined;
   readonly address: string | undefined;
   readonly port: number | undefined;
 }
 
 /** An HTTP check, or else a TCP check of the port. Null without either. @throws UsageError */
-export function probeOf(io: CliIo, supervisor: Supervisor, { check, address, port }: Target): Probe | null {
+export function probeOf(io: CliIo, supervisor: Supervisor, { check, address, port }: ProbeTarget): ProgramProbe | null {
   const host = address || "127.0.0.1";
   const place = `${host.includes(":") ? `[${host}]` : host}:${port}`;
   if (check === undefined) {

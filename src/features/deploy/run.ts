@@ -1,5 +1,5 @@
 // `run`: starts a program, keeps it in discovery while it is healthy, and drains it before it stops.
-import { CliError, type Command, UsageError } from "../../cli/command.ts";
+import { CliError, type CliCommand, UsageError } from "../../cli/command.ts";
 import { attempt } from "../../cli/error-text.ts";
 import { printableLine } from "../../cli/escape-control-characters.ts";
 import type { RegisteredService } from "../../client/registration/place.ts";
@@ -18,7 +18,7 @@ const INTERVAL_MIN_MS = 500;
 const CHECK_TIMEOUT_MS = 5000;
 
 /** The command. */
-export const runService: Command = {
+export const runService: CliCommand = {
   name: "run",
   synopsis: "Runs a program as a service, and drains it before it stops",
   operands: "[options] PROGRAM [ARGS...]",

@@ -22,7 +22,7 @@ const UNDO_MS = 3000;
 const STALE_MS = 15_000;
 
 /** An instance at the agent, and how to drain it. */
-export interface Drain {
+export interface DrainRequest {
   readonly id: string;
   readonly service: string;
   /** True for a URL that the servers check, which no agent has. */
@@ -34,7 +34,11 @@ export interface Drain {
 }
 
 /** Returns null once the catalog shows the maintenance, or else why the instance must stay. @throws CliError */
-export async function takeOut(means: Means, drain: Drain, signal: AbortSignal): Promise<readonly string[] | null> {
+export async function takeOut(
+  means: Means,
+  drain: DrainRequest,
+  signal: AbortSignal,
+): Promise<readonly string[] | null> {
   const { io } = means;
   const seenAt = new Map<string, number>();
   const isLive = ({ CheckID }: Check): boolean => {
@@ -66,7 +70,7 @@ const intentsOf = ({ Checks }: ServiceEntry): Check[] => Checks.filter(isIntent)
 
 async function round(
   means: Means,
-  drain: Drain,
+  drain: DrainRequest,
   isLive: (intent: Check) => boolean,
   outer: AbortSignal,
 ): Promise<readonly string[] | null | "contested"> {
@@ -117,7 +121,7 @@ async function round(
 
 async function announce(
   { client: { agent, catalog } }: Means,
-  { id: ServiceID, isInCatalog }: Drain,
+  { id: ServiceID, isInCatalog }: DrainRequest,
   ID: string,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 // `services wait`: returns when discovery has an instance, or a number of healthy ones.
 import { aggregateStatus } from "../../check/status-and-thresholds.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../cli/command.ts";
 import { errorText } from "../../cli/error-text.ts";
 import { printableLine } from "../../cli/escape-control-characters.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
@@ -16,7 +16,7 @@ const PAUSE_MAX_MS = 1000;
 const SHOWN_MAX = 10;
 
 /** What to wait for. An `id` without a `node` is an instance at the agent. */
-export interface Wanted {
+export interface WaitTarget {
   readonly name?: string | undefined;
   readonly id?: string | undefined;
   readonly node?: string | undefined;
@@ -32,7 +32,7 @@ interface Seen {
 }
 
 /** The command. */
-export const servicesWait: Command = {
+export const servicesWait: CliCommand = {
   name: "services wait",
   synopsis: "Waits until discovery has healthy instances",
   help: `Returns when discovery has an instance of this agent, or a number of healthy
@@ -72,7 +72,7 @@ The exit code is 2 if the time is up, and 1 for an error.`,
 /** Waits, prints the outcome, and returns the exit code. @throws ClientError or CliError if waiting cannot help */
 export async function waitAndReport(
   call: Invocation,
-  wanted: Wanted,
+  wanted: WaitTarget,
   timeoutMs: number,
   isJson: boolean,
 ): Promise<number> {
@@ -99,7 +99,7 @@ export function warnOfReasons(call: Invocation, failure: string, reasons: readon
   for (const reason of shortened(reasons)) call.warn(`  ${printableLine(reason)}`);
 }
 
-async function lookUntil(call: Invocation, wanted: Wanted, timeoutMs: number): Promise<Seen> {
+async function lookUntil(call: Invocation, wanted: WaitTarget, timeoutMs: number): Promise<Seen> {
   const { io } = call;
   const means = { io, client: await call.client() };
   let seen: Seen = { healthy: [], reasons: ["no answer from the agent, or from its servers"] };
@@ -122,7 +122,7 @@ async function lookUntil(call: Invocation, wanted: Wanted, timeoutMs: number): P
   return seen;
 }
 
-async function look(call: Invocation, means: Means, wanted: Wanted, signal: AbortSignal): Promise<Seen> {
+async function look(call: Invocation, means: Means, wanted: WaitTarget, signal: AbortSignal): Promise<Seen> {
   const { id, tags = [] } = wanted;
   const place = id !== undefined && wanted.node === undefined ? await atAgent(means, id, wanted.name, signal) : wanted;
   if (typeof place === "string") return { healthy: [], reasons: [place] };
@@ -149,7 +149,7 @@ async function atAgent(
   id: string,
   name: string | undefined,
   signal: AbortSignal,
-): Promise<Pick<Wanted, "name" | "node"> | string> {
+): Promise<Pick<WaitTarget, "name" | "node"> | string> {
   const local = await agent.serviceHealth(id, { signal });
   if (local === null) return "the agent has no instance with this id";
   const { Service } = local.Service;
@@ -165,7 +165,7 @@ async function atAgent(
   return { name: Service, node: self.value.Config.NodeName };
 }
 
-function wantedText({ name, id, node, count, tags = [] }: Wanted): string {
+function wantedText({ name, id, node, count, tags = [] }: WaitTarget): string {
   const what = id === undefined ? `${count} healthy instance${count > 1 ? "s" : ""} of ${name}` : `the instance ${id}`;
   return `${what}${node === undefined ? "" : ` on ${node}`}${tags.length > 0 ? ` tagged ${tags.join(" and ")}` : ""}`;
 }

@@ -7,7 +7,7 @@ import type { Expression } from "../../filter/expression.ts";
 import { type FieldSet, fieldSet, list, map, object, string } from "../../filter/field-types.ts";
 import { compileFilter } from "../../filter/filter.ts";
 import { parseExpression } from "../../filter/parser.ts";
-import type { AclBindingRule, AclGrants, AclLink, AclToken } from "../../types/acl.ts";
+import type { AclBindingRule, AclGrants, AclLink, StoredToken } from "../../types/acl.ts";
 import { OperationalError, refused } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
@@ -71,7 +71,7 @@ export function bind(
   rules: readonly Binding[],
   identity: LoginIdentity,
   context: BindContext,
-): Pick<AclToken, keyof AclGrants | "Roles"> {
+): Pick<StoredToken, keyof AclGrants | "Roles"> {
   const config = parseMethodConfig(method);
   const variables = variablesOf(config, identity);
   const bound = rules

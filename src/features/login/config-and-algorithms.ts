@@ -1,6 +1,6 @@
 // Reads and validates the `Config` of auth methods, without network or cryptography. The verifiers do the rest.
 // https://developer.hashicorp.com/consul/docs/secure/acl/auth-method
-import type { AclAuthMethod } from "../../types/acl.ts";
+import type { StoredAuthMethod } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { decode, DecodeError, type Decoder, duration, list, map, object, string } from "../../util/decode-json.ts";
@@ -8,10 +8,10 @@ import { nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 
 /** The fields of an auth method that determine how it verifies a login. */
-export type MethodDefinition = Pick<AclAuthMethod, "Type" | "Config">;
+export type MethodDefinition = Pick<StoredAuthMethod, "Type" | "Config">;
 
 /** An address to send requests to. */
-export interface Remote {
+export interface RemoteAddress {
   readonly url: string;
   /** The CA certificates to trust, in PEM. "" means the system's. */
   readonly caCert: string;
@@ -22,7 +22,7 @@ export interface JwtConfig {
   readonly type: "jwt";
   readonly keys:
     | { readonly from: "static"; readonly pems: readonly string[] }
-    | ({ readonly from: "jwks" | "discovery" } & Remote);
+    | ({ readonly from: "jwks" | "discovery" } & RemoteAddress);
   readonly algorithms: readonly string[];
   /** Of `algorithms`, only RS256 and those in the provider's discovery document count. */
   readonly onlyAnnounced: boolean;
@@ -39,7 +39,7 @@ export interface JwtConfig {
 }
 
 /** The settings of a `kubernetes` method. */
-export interface KubernetesConfig extends Remote {
+export interface KubernetesConfig extends RemoteAddress {
   readonly type: "kubernetes";
   readonly serviceAccountJwt: string;
 }

@@ -10,7 +10,13 @@ import { expiryAfter, TOKEN_TTL_MIN_MS, writtenToken } from "../../endpoint/acl/
 import { requireLocalTokens } from "../../endpoint/acl/server-view.ts";
 import { type CommandEndpoint, noToken, type PrepareContext, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
-import type { AclAuthMethod, AclBindingRule, AclBindType, AclTemplateVariables, AclToken } from "../../types/acl.ts";
+import type {
+  StoredAuthMethod,
+  AclBindingRule,
+  AclBindType,
+  AclTemplateVariables,
+  StoredToken,
+} from "../../types/acl.ts";
 import { OperationalError, refused } from "../../types/error.ts";
 import type { Unindexed, UserMap } from "../../types/records.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
@@ -21,7 +27,7 @@ import { authenticatorOf } from "./load-authenticator.ts";
 import { bind, validateBindingRule } from "./binding-rules.ts";
 
 /** An auth method as a client sends it. `MaxTokenTTL` is in nanoseconds, or 0. */
-type MethodDraft = Required<Omit<Unindexed<AclAuthMethod>, "TokenLocality">> & { TokenLocality: string };
+type MethodDraft = Required<Omit<Unindexed<StoredAuthMethod>, "TokenLocality">> & { TokenLocality: string };
 
 /** A binding rule as a client sends it. An empty ID creates one. */
 type RuleDraft = Omit<Unindexed<AclBindingRule>, "BindType" | "BindVars"> & {
@@ -36,7 +42,7 @@ interface LoginArgs {
 }
 
 /** One auth method. Its Kubernetes credential is shown only with acl:write. */
-export const aclMethodGet: QueryEndpoint<{ id: string }, AclAuthMethod | null> = {
+export const aclMethodGet: QueryEndpoint<{ id: string }, StoredAuthMethod | null> = {
   ...aclQuery("acl.auth-method-get", { route: "/v1/acl/auth-method/*" }, (state, { id }: { id: string }) =>
     state.aclAuthMethod(id),
   ),
@@ -51,7 +57,7 @@ export const aclMethodGet: QueryEndpoint<{ id: string }, AclAuthMethod | null> =
 };
 
 /** All auth methods, without their configuration. */
-export const aclMethodList: QueryEndpoint<null, Omit<AclAuthMethod, "Config">[]> = aclQuery(
+export const aclMethodList: QueryEndpoint<null, Omit<StoredAuthMethod, "Config">[]> = aclQuery(
   "acl.auth-method-list",
   { route: "/v1/acl/auth-methods" },
   (state) => {
@@ -61,7 +67,7 @@ export const aclMethodList: QueryEndpoint<null, Omit<AclAuthMethod, "Config">[]>
 );
 
 /** Creates or replaces an auth method. */
-export const aclMethodSet: CommandEndpoint<MethodDraft, AclAuthMethod> = aclCommand({
+export const aclMethodSet: CommandEndpoint<MethodDraft, StoredAuthMethod> = aclCommand({
   name: "acl.auth-method-set",
   gateway: { route: "/v1/acl/auth-method", isWrite: true, values: null },
   type: "acl.auth-method-set",
@@ -74,7 +80,7 @@ export const aclMethodSet: CommandEndpoint<MethodDraft, AclAuthMethod> = aclComm
       throw refused(`MaxTokenTTL ${formatDuration(MaxTokenTTL)} cannot be less than 1m0s`);
     if (TokenLocality !== "" && TokenLocality !== "local" && TokenLocality !== "global")
       throw invalidMethod("TokenLocality should be one of 'local' or 'global'");
-    const method: Unindexed<AclAuthMethod> = {
+    const method: Unindexed<StoredAuthMethod> = {
       Name,
       Type: storedType,
       ...(DisplayName !== "" && { DisplayName }),
@@ -153,7 +159,7 @@ export const aclRuleDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
 });
 
 /** Exchanges a bearer token for an ACL token. The leader does the verification, so no agent can fake an identity. */
-export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
+export const aclLogin: CommandEndpoint<LoginArgs, StoredToken> = aclCommand({
   name: "acl.login",
   gateway: { route: "/v1/acl/login", isWrite: true, values: null },
   usesPatterns: true,
@@ -209,7 +215,7 @@ export const aclLogout: CommandEndpoint<ForPrimary, true> = aclCommand({
 
 const isPrimary = ({ federation, datacenter }: PrepareContext): boolean => federation.primary.Datacenter === datacenter;
 
-function checkLocality(context: PrepareContext, { TokenLocality }: Unindexed<AclAuthMethod>): void {
+function checkLocality(context: PrepareContext, { TokenLocality }: Unindexed<StoredAuthMethod>): void {
   if (TokenLocality === "global" && !isPrimary(context))
     throw invalidMethod("TokenLocality 'global' can only be used in the primary datacenter");
 }

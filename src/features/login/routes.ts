@@ -7,7 +7,7 @@ import type { Context } from "../../http/handler-context.ts";
 import { jsonEncoding } from "../../http/json-encoding.ts";
 import type { Reply } from "../../http/reply.ts";
 import type { RouteRow } from "../../http/route-table.ts";
-import type { AclAuthMethod, AclBindingRule } from "../../types/acl.ts";
+import type { StoredAuthMethod, AclBindingRule } from "../../types/acl.ts";
 import { duration, map, nullable, raw, string } from "../../util/decode-json.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
@@ -58,7 +58,7 @@ const loginBody: BodyOf<typeof aclLogin> = record(
   tenancy,
 );
 
-const methodList = jsonEncoding<Omit<AclAuthMethod, "Config">[]>("methods", (methods, pretty) =>
+const methodList = jsonEncoding<Omit<StoredAuthMethod, "Config">[]>("methods", (methods, pretty) =>
   stringifyJson(methods.map(methodShape), pretty),
 );
 
@@ -73,7 +73,7 @@ export const loginRoutes: readonly RouteRow[] = [
   ...recordRoutes({ noun: "binding rule", key: "ID", get: aclRuleGet, put: putRule, remove: aclRuleDelete }),
 
   aclReadRoute("auth-methods", "Lists auth methods", (c) => c.read(aclMethodList, null, methodList(c.pretty))),
-  ...recordRoutes<AclAuthMethod>({
+  ...recordRoutes<StoredAuthMethod>({
     noun: "auth method",
     key: "name",
     get: aclMethodGet,
@@ -92,12 +92,12 @@ async function putRule(c: Context): Promise<AclBindingRule> {
   return c.command(aclRuleSet, { ...draft, ID: agreedId(c.tail, draft.ID, "BindingRule ID") });
 }
 
-async function putMethod(c: Context): Promise<AclAuthMethod> {
+async function putMethod(c: Context): Promise<StoredAuthMethod> {
   const draft = await c.json(methodBody, "AuthMethod decoding failed");
   return c.command(aclMethodSet, { ...draft, Name: agreedId(c.tail || draft.Name, draft.Name, "AuthMethod Name") });
 }
 
-function methodShape(method: Omit<AclAuthMethod, "Config">): unknown {
+function methodShape(method: Omit<StoredAuthMethod, "Config">): unknown {
   const ttlMs = method.MaxTokenTTL;
   return ttlMs === undefined ? method : { ...method, MaxTokenTTL: formatDuration(Math.round(ttlMs * nsPerMs)) };
 }

@@ -11,11 +11,11 @@ import { formatIp, isUnspecified, joinHostPort, parseIp } from "../../util/ip-ad
 import { quote } from "../../util/quote.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { configValue } from "./config-entry/opaque-config.ts";
-import { ExposedPorts, type Owner } from "./exposed-ports.ts";
+import { ExposedPorts, type ExposedCheck } from "./exposed-ports.ts";
 import { withLocalDefaults } from "./local-proxies.ts";
 import { MARK_HEADER, proxyMark } from "./xds/resources/proxy-mark.ts";
 import type { Proxy } from "./xds/resources/sidecar/registration.ts";
-import type { Exposure } from "./xds/resources/source.ts";
+import type { CheckExposure } from "./xds/resources/source.ts";
 
 /** The user with its "@", the port and the rest. `URL` would refuse an empty host. */
 const PLAIN_URL = /^http:\/\/([^/?#]*@)?(?:\[[^\]]*\]|[^/?#:]*)(?::(\d*))?([/?#].*)?$/is;
@@ -83,7 +83,7 @@ export class ExposedChecks {
   readonly #listeners = new Set<() => void>();
   readonly #unsubscribe: () => void;
   /** By the ID of the proxy. A value is replaced only if it changes. */
-  #exposures = new Map<string, Exposure>();
+  #exposures = new Map<string, CheckExposure>();
   /** By the ID of the check. */
   #detours = new Map<string, Detour>();
   readonly #ports: ExposedPorts;
@@ -112,7 +112,7 @@ export class ExposedChecks {
   }
 
   /** What a proxy must expose, or null. */
-  of(proxyId: string): Exposure | null {
+  of(proxyId: string): CheckExposure | null {
     return this.#exposures.get(proxyId) ?? null;
   }
 
@@ -200,11 +200,11 @@ export class ExposedChecks {
   #assign(): void {
     const { state } = this.#agent.local;
     const detours = new Map<string, Detour>();
-    const exposures = new Map<string, Exposure>();
+    const exposures = new Map<string, CheckExposure>();
     const exposing = [...this.#followed].filter(([, { merged }]) => (merged.Proxy as Proxy).Expose?.Checks === true);
     // Of several sidecars of a service, the same one must get its checks after a restart.
     exposing.sort(([a], [b]) => (a < b ? -1 : 1));
-    const owners = new Map<string, Owner>();
+    const owners = new Map<string, ExposedCheck>();
     for (const [proxyId, { merged }] of exposing)
       for (const { check, spec } of this.#checksOf(merged))
         if (!owners.has(check.CheckID) && targetOf(spec)) owners.set(check.CheckID, [proxyId, check.CheckID]);
@@ -215,7 +215,7 @@ export class ExposedChecks {
     );
     const ports = new Map(Array.from(owners.keys(), (id, at) => [id, dealt[at]]));
     for (const [proxyId, { merged }] of exposing) {
-      const exposure = { host: hostOf(merged), paths: [] as Exposure["paths"][number][], direct: [] as string[] };
+      const exposure = { host: hostOf(merged), paths: [] as CheckExposure["paths"][number][], direct: [] as string[] };
       for (const { check, spec } of this.#checksOf(merged)) {
         const id = check.CheckID;
         const target = targetOf(spec);

@@ -6,7 +6,7 @@ import { text, utf8 } from "../../util/bytes.ts";
 const BLOB = "exposed-ports.json";
 
 /** A check, and the proxy that it goes through. */
-export type Owner = readonly [proxyId: string, checkId: string];
+export type ExposedCheck = readonly [proxyId: string, checkId: string];
 
 /** The last owner of each port of the range. */
 export class ExposedPorts {
@@ -28,7 +28,7 @@ export class ExposedPorts {
     return (this.#loaded ??= platform.blobs
       .read(BLOB)
       .then((bytes) => {
-        const owners = new Map<number, Owner>(bytes === null ? [] : JSON.parse(text(bytes)));
+        const owners = new Map<number, ExposedCheck>(bytes === null ? [] : JSON.parse(text(bytes)));
         for (const [port, [proxyId, checkId]] of owners)
           if (Number.isInteger(port) && port >= config.ports.exposeMin && port <= config.ports.exposeMax)
             this.#ports.set(JSON.stringify([proxyId, checkId]), port);
@@ -42,9 +42,9 @@ export class ExposedPorts {
    * @param mayReturn true for an owner that is not listed, but may be soon. Nobody else gets its port.
    */
   deal(
-    owners: readonly Owner[],
+    owners: readonly ExposedCheck[],
     taken: ReadonlySet<number>,
-    mayReturn: (owner: Owner) => boolean,
+    mayReturn: (owner: ExposedCheck) => boolean,
   ): (number | undefined)[] {
     const ports = this.#ports;
     const keys = owners.map((owner) => JSON.stringify(owner));

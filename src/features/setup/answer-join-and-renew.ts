@@ -13,7 +13,7 @@ import { joinHostPort, plainAddress } from "../../util/ip-address.ts";
 import { TokenBucket } from "../../util/token-bucket.ts";
 import { checkHolder } from "../ca/signing-request.ts";
 import type { SignedCertificate } from "./agent-ca.ts";
-import { type Join, type Renewal, type ServerAdmission, subjectOf, type Welcome } from "./join-and-renew-calls.ts";
+import { type Join, type Renewal, type ServerAdmission, subjectOf, type JoinReply } from "./join-and-renew-calls.ts";
 import { invitationUse, serverAdmit } from "./endpoints.ts";
 import { readFetch, wrapParcel } from "./lock-out/catch-up-calls.ts";
 import { isAfter, PHASE, type Rotation, withRoster } from "./lock-out/rotation.ts";
@@ -75,7 +75,7 @@ export class Reception {
     }
   }
 
-  async #join({ secret, node, csr, wallMs }: Join, from: string): Promise<Welcome> {
+  async #join({ secret, node, csr, wallMs }: Join, from: string): Promise<JoinReply> {
     const { config, platform, route, server, encryption, lan, wan, log, datacenter } = this.#agent;
     const aheadMs = Number(wallMs) - platform.wall();
     if (!(Math.abs(aheadMs) <= SKEW_MAX_MS))

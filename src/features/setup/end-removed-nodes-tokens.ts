@@ -7,7 +7,7 @@ import type { ServerPart } from "../../server/server-part.ts";
 import { ABSENCE, describedPurpose } from "../../state/before-format-4.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import { adoptedTokensOf } from "./adopt/adopted-tokens.ts";
 import { machineTokens } from "./machine-tokens.ts";
 
@@ -19,7 +19,7 @@ export const COUNT_EVERY_MS = 3_600_000;
 /** The writes that bring the counts up to date. Without `today`, it only clears those of machines that are back. */
 export function countAbsences(state: StateStore, datacenter: string, today: string | null): Command[] {
   const all = machineTokens(state, datacenter).filter(({ IsExempt }) => !IsExempt);
-  const byHolder = new Map<string, AclToken[]>();
+  const byHolder = new Map<string, StoredToken[]>();
   for (const { Purpose, Node, token } of all)
     byHolder.set(`${Purpose} ${Node}`, [...(byHolder.get(`${Purpose} ${Node}`) ?? []), token]);
   return all.flatMap(({ Purpose, Node, AbsentDays, CountedOn, token }): Command[] => {
@@ -37,7 +37,7 @@ export function countAbsences(state: StateStore, datacenter: string, today: stri
 }
 
 /** The description shows the count, unless an operator has written it. */
-function counted(stored: AclToken, days: number, countedOn: string): Command[] {
+function counted(stored: StoredToken, days: number, countedOn: string): Command[] {
   const { CreateIndex: _created, ModifyIndex: _modified, ...old } = stored;
   const shown = days === 0 ? "" : `; node gone: day ${days} of ${GRACE_DAYS} on ${countedOn}`;
   const token = { ...old, Description: old.Description.replace(ABSENCE, "") + shown };

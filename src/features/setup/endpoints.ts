@@ -27,7 +27,7 @@ export interface WorkerRequest {
 export type ListedInvitation = Invitation & { readonly Worker?: string };
 
 /** What the leader grants to a machine. */
-export interface Admitted extends Pick<InvitationTerms, "Server" | "Datacenter"> {
+export interface MachineGrant extends Pick<InvitationTerms, "Server" | "Datacenter"> {
   readonly tokens: JoinTokens;
 }
 
@@ -35,7 +35,7 @@ export interface Admitted extends Pick<InvitationTerms, "Server" | "Datacenter">
 export interface Inviter {
   create(request: InvitationRequest, accessor: string): Promise<{ invitation: Invitation; text: string }>;
   createForWorker(request: WorkerRequest): Promise<{ ID: string; Invitation: string }>;
-  use(join: Omit<Join, "wallMs">): Promise<Admitted>;
+  use(join: Omit<Join, "wallMs">): Promise<MachineGrant>;
   admitServer(asked: ServerAdmission): Promise<readonly Listed[]>;
 }
 
@@ -89,7 +89,7 @@ export const replicationTokenShare: AgentAction<null, void> = {
 };
 
 /** The invitation's secret stands in for a token. */
-export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
+export const invitationUse: AgentAction<Omit<Join, "wallMs">, MachineGrant> = {
   ...ON_LEADER,
   name: "invitation.use",
   gateway: { route: null, values: null },

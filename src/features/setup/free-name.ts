@@ -4,7 +4,7 @@ import type { Agent } from "../../agent/agent.ts";
 import { forShell } from "../../doctor/finding.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import { SERF_HEALTH } from "../../server/leader/member-to-catalog.ts";
-import { holdsName, type Joiner, NAME_HELD_MS } from "../../state/commands/invitation.ts";
+import { holdsName, type InvitedMachine, NAME_HELD_MS } from "../../state/commands/invitation.ts";
 import { fold } from "../../state/row-key.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Invitation } from "../../types/invitation.ts";
@@ -43,7 +43,7 @@ export async function removeHolder({ server, lan }: Agent, node: string, holder?
 }
 
 /** Removes the node of that name if its agent is gone. @throws OperationalError that says how to free the name. */
-export async function freeName(agent: Agent, { node, nowMs }: Joiner): Promise<void> {
+export async function freeName(agent: Agent, { node, nowMs }: InvitedMachine): Promise<void> {
   const { server } = agent;
   const holder = await holderOf(agent, node);
   if (holder?.status === "alive") throw taken(node, `A running agent at ${holder.address} has it`);

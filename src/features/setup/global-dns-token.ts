@@ -7,7 +7,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { describedPurpose } from "../../state/before-format-4.ts";
 import type { Change } from "../../state/change.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import { uuid } from "../../util/bytes.ts";
 import { RECORDS_FORMAT } from "../../version.ts";
 
@@ -18,7 +18,7 @@ const TEMPLATE = "builtin/dns";
 const LOOK_MS = 1000;
 
 /** False once an operator has narrowed the token, or linked a policy that may deny something. */
-const isOnlyForDns = ({ TemplatedPolicies = [], Policies = [], Roles = [] }: AclToken): boolean =>
+const isOnlyForDns = ({ TemplatedPolicies = [], Policies = [], Roles = [] }: StoredToken): boolean =>
   Policies.length + Roles.length === 0 &&
   TemplatedPolicies.some(({ TemplateName, Datacenters }) => TemplateName === TEMPLATE && !Datacenters?.length);
 
@@ -27,7 +27,7 @@ export class GlobalDnsToken implements ServerPart {
   readonly #agent: Agent;
   #known: { dns: Set<string>; invited: Set<string> } | null = null;
   /** Its successor gets its links, which an operator may have narrowed. */
-  #deleted: AclToken | null = null;
+  #deleted: StoredToken | null = null;
   #timer: Timer | null = null;
 
   constructor(agent: Agent) {
@@ -97,7 +97,7 @@ export class GlobalDnsToken implements ServerPart {
     if (!federation.isPrimary || state.isFrozen || state.aclToken(GLOBAL_DNS_ACCESSOR).value !== null) return;
     if (this.#purposes.invited.size === 0) return;
     const { TemplateID, TemplateName } = POLICY_TEMPLATES.get(TEMPLATE)!;
-    const links: Pick<AclToken, "Policies" | "Roles" | "TemplatedPolicies"> = this.#deleted ?? {
+    const links: Pick<StoredToken, "Policies" | "Roles" | "TemplatedPolicies"> = this.#deleted ?? {
       TemplatedPolicies: [{ TemplateID, TemplateName }],
     };
     const { Policies, Roles, TemplatedPolicies } = links;

@@ -3,7 +3,7 @@ import type { ConfigSource } from "../../config/merge.ts";
 import type { Blobs } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
-import type { Form } from "../../util/shape-check.ts";
+import type { Validator } from "../../util/shape-check.ts";
 
 /** The files in the data directory. */
 export const FILES = {
@@ -84,7 +84,7 @@ export async function readOwn(blobs: Blobs, name: string): Promise<string> {
 }
 
 /** Parses one of the JSON files. @throws OperationalError that says how to set the machine up again. */
-export function parseOwn<T>(name: string, file: string, form: Form<T>): T {
+export function parseOwn<T>(name: string, file: string, form: Validator<T>): T {
   try {
     const value = JSON.parse(file) as T;
     if (form(value) === null) return value;

@@ -14,7 +14,7 @@ import { quote } from "../../util/quote.ts";
 import { flag, integer, record, text } from "../../util/shape-check.ts";
 import { checkHolder } from "../ca/signing-request.ts";
 import { type Join, type JoinTokens, type ServerAdmission, subjectOf } from "./join-and-renew-calls.ts";
-import type { Admitted, InvitationRequest, Inviter, WorkerRequest } from "./endpoints.ts";
+import type { MachineGrant, InvitationRequest, Inviter, WorkerRequest } from "./endpoints.ts";
 import { freeName } from "./free-name.ts";
 import { DATACENTER_NAME, DATACENTER_NAME_RULE } from "./init-files.ts";
 import { digestOf, formatInvitation, SECRET_BYTES } from "./invitation-text.ts";
@@ -134,7 +134,7 @@ export class ServerInviter implements Inviter {
     return admit().finally(() => this.#admitting.delete(fold(node)));
   }
 
-  async use(join: Omit<Join, "wallMs">): Promise<Admitted> {
+  async use(join: Omit<Join, "wallMs">): Promise<MachineGrant> {
     const { platform, server, datacenter } = this.#agent;
     if (!(join?.secret instanceof Uint8Array)) throw malformedCall();
     const { secret, node, csr } = join;

@@ -7,7 +7,7 @@ import { malformedCall } from "../../rpc/errors.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { invalid } from "../../types/error.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
-import { loadPki, type Subject } from "../ca/pki/index.ts";
+import { loadPki, type CertificateSubject } from "../ca/pki/index.ts";
 import type { SignedCertificate } from "./agent-ca.ts";
 import type { Listed, Rotation } from "./lock-out/rotation.ts";
 
@@ -48,7 +48,7 @@ export interface ServerAdmission {
 }
 
 /** The reply to `Join`. */
-export interface Welcome {
+export interface JoinReply {
   readonly datacenter: string;
   readonly primaryDatacenter: string;
   /** The servers' gossip addresses: in the LAN pool, or in the WAN pool for a new datacenter. */
@@ -76,8 +76,8 @@ async function call(peers: Peers, address: string, body: Join | Renewal | Server
 }
 
 /** @throws OperationalError */
-export const askToJoin = (peers: Peers, address: string, join: Join): Promise<Welcome> =>
-  call(peers, address, join) as Promise<Welcome>;
+export const askToJoin = (peers: Peers, address: string, join: Join): Promise<JoinReply> =>
+  call(peers, address, join) as Promise<JoinReply>;
 
 /** @throws OperationalError */
 export const askToRenew = (peers: Peers, address: string, renewal: Renewal): Promise<SignedCertificate> =>
@@ -92,7 +92,7 @@ export const requestFor = async (key: string, address: string): Promise<string> 
   (await loadPki()).createRequest(key, { ipAddresses: [address] });
 
 /** Parses a signing request and checks its signature. @throws OperationalError */
-export async function subjectOf(csr: unknown): Promise<Subject> {
+export async function subjectOf(csr: unknown): Promise<CertificateSubject> {
   if (typeof csr !== "string" || csr.length > CSR_LENGTH_MAX) throw malformedCall();
   const subject = await (await loadPki()).readRequest(csr);
   if (subject.keyKind?.type !== "ec") throw invalid("the key of an agent must be an EC key");

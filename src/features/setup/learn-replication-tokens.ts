@@ -6,7 +6,7 @@ import type { Timer } from "../../host/timers.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { Change } from "../../state/change.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import { RECORDS_FORMAT } from "../../version.ts";
 import { invitationList, replicationTokenShare } from "./endpoints.ts";
 import { workerTokens } from "./machine-tokens.ts";
@@ -14,7 +14,7 @@ import { workerTokens } from "./machine-tokens.ts";
 const SOON_MS = 200;
 const RETRY_MS = 5000;
 
-const canReplicate = (token: AclToken | null): boolean =>
+const canReplicate = (token: StoredToken | null): boolean =>
   token?.Local === false && token.Policies?.some(({ ID }) => ID === GLOBAL_MANAGEMENT_ID) === true;
 
 const matters = (change: Change): boolean =>

@@ -5,7 +5,7 @@ import { POLICY_TEMPLATES } from "../../acl/templates.ts";
 import { opensLink } from "../../state/outside-links.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
@@ -25,7 +25,7 @@ export function newToken(
   { node, datacenter, origin }: TokenHolder,
   host: SigningHost,
   SecretID: string = uuid(host.random(16)),
-): Unindexed<AclToken> {
+): Unindexed<StoredToken> {
   const { TemplateID, TemplateName } = POLICY_TEMPLATES.get("builtin/dns")!;
   const fields = {
     agent: {
@@ -57,7 +57,7 @@ export const machineTokens = (state: StateStore, datacenter: string): ReturnType
     );
 
 /** Those of one machine. */
-export const machineTokensOf = (state: StateStore, node: string, datacenter: string): AclToken[] =>
+export const machineTokensOf = (state: StateStore, node: string, datacenter: string): StoredToken[] =>
   machineTokens(state, datacenter).flatMap(({ Node, token }) => (Node === fold(node) ? [token] : []));
 
 /** The accessors of the tokens with which datacenters copy the primary's ACLs. */
@@ -65,7 +65,7 @@ export const replicationTokens = (state: StateStore): string[] =>
   state.purposedTokens().flatMap(({ Purpose, AccessorID }) => (Purpose === "replication" ? [AccessorID] : []));
 
 /** Those with which a compromised server could still get in. Other datacenters need them, so a lock-out leaves them. */
-export const openTokens = (state: StateStore): AclToken[] =>
+export const openTokens = (state: StateStore): StoredToken[] =>
   state.purposedTokens().flatMap(({ IsCompromised, token }) => (IsCompromised ? [token] : []));
 
 /** The replication tokens of invited Workers, with the oldest first. */

@@ -8,8 +8,8 @@ import { quote } from "../../util/quote.ts";
 import { hashOf } from "./bodies.ts";
 import { some } from "./guards.ts";
 import { hasId } from "./kinds/kind.ts";
-import { type Entries, type Entry, Ledger, namedBy, prefixOf, withIds } from "./ledger.ts";
-import { type Clock, Lock, LOCK_KEY } from "./lock.ts";
+import { type Entries, type LedgerEntry, Ledger, namedBy, prefixOf, withIds } from "./ledger.ts";
+import { type RunClock, RunLock, LOCK_KEY } from "./lock.ts";
 import { federationOf, isGlobal } from "./ownership/datacenters.ts";
 import { ownShareOf, partsIn } from "./ownership/node-parts.ts";
 import { Owners } from "./ownership/owners.ts";
@@ -18,14 +18,14 @@ import { rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { lackedRights } from "./rights.ts";
 import { KIND_APIS, readState, type Tick } from "./state.ts";
 import { idOf, type Stack, type Waivers } from "./types.ts";
-import { batchesOf, type Write, StepWriter } from "./writer.ts";
+import { batchesOf, type ExpectedWrite, StepWriter } from "./writer.ts";
 
 /** A server that is not the leader may show a write late. */
 const VERIFY_PAUSES_MS = [200, 1000, 4000];
 
 /** What applying needs. */
 export interface Applier extends Planner {
-  readonly clock: Clock;
+  readonly clock: RunClock;
   readonly lockWaitMs: number;
 }
 
@@ -43,7 +43,7 @@ export async function apply(
 ): Promise<Planned> {
   const { api, clock, lockWaitMs } = applier;
   await requireRights(api, first);
-  const lock = await Lock.take(api, clock, lockWaitMs, () => applier.tick("Waiting for another apply", 0, 0));
+  const lock = await RunLock.take(api, clock, lockWaitMs, () => applier.tick("Waiting for another apply", 0, 0));
   const tick: Tick = (...progress) => applier.tick(...progress).then(() => lock.keep());
   try {
     const planned = await makePlan({ ...applier, tick }, stack, waivers);
@@ -80,7 +80,7 @@ async function requireRights(api: Transport, { plan }: Planned): Promise<void> {
   if (lacked !== "") throw new CliError(`Nothing was written. The token lacks ${lacked}.`);
 }
 
-async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): Promise<void> {
+async function write(api: Transport, planned: Planned, lock: RunLock, tick: Tick): Promise<void> {
   const { heading, survey, steps, courses, entries } = planned;
   const writer = new StepWriter(survey.api, survey.live, [lock.guard]);
   let done = 0;
@@ -98,13 +98,15 @@ async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): 
     for (const [id, course] of courses) {
       const old = survey.owned.get(id) ?? survey.released.get(id);
       const next = entries.get(id);
-      const entry: Entry = { ...old, Released: undefined, ...next, Hashes: [...new Set(course)] };
+      const entry: LedgerEntry = { ...old, Released: undefined, ...next, Hashes: [...new Set(course)] };
       const parts = next?.Parts && [...new Set([...next.Parts, ...partsIn(survey.live.get(id)?.body ?? {})])];
       meanwhile.set(id, parts ? { ...entry, Parts: parts } : entry);
     }
     if (steps.length > 0) await record(survey.ledger, meanwhile);
     await requireNoNewRival(api, planned);
-    const keys = steps.filter(({ kind }) => kind === "key").map((step): Write => [step, survey.live.get(idOf(step))]);
+    const keys = steps
+      .filter(({ kind }) => kind === "key")
+      .map((step): ExpectedWrite => [step, survey.live.get(idOf(step))]);
     for (const batch of batchesOf(keys)) {
       what = "keys";
       await tick("Writing", done, steps.length);

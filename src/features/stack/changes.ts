@@ -4,16 +4,25 @@ import { quote } from "../../util/quote.ts";
 import { ABSENT, hashOf, UNKNOWN } from "./bodies.ts";
 import { linksOf } from "./guards.ts";
 import { addTo } from "./impact/requests.ts";
-import type { Step } from "./kinds/kind.ts";
-import { type Entries, type Entry, isSecretEntry, namedBy, withIds } from "./ledger.ts";
+import type { RecordWrite } from "./kinds/kind.ts";
+import { type Entries, type LedgerEntry, isSecretEntry, namedBy, withIds } from "./ledger.ts";
 import type { Done } from "./order.ts";
 import { isGlobal } from "./ownership/datacenters.ts";
 import { partsIn } from "./ownership/node-parts.ts";
 import { asPoliciesAreRenamed } from "./ownership/renames.ts";
 import { bodyWith, isSecretRecord, secretPathsOf } from "./secrets.ts";
 import type { State } from "./state.ts";
-import type { Survey } from "./survey.ts";
-import { type Body, type Change, idOf, KINDS, type Named, type StackPlan, type Stack, type Wanted } from "./types.ts";
+import type { StackSurvey } from "./survey.ts";
+import {
+  type RecordBody,
+  type PlannedChange,
+  idOf,
+  KINDS,
+  type Named,
+  type StackPlan,
+  type Stack,
+  type WantedRecord,
+} from "./types.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "compared" }>;
 
@@ -21,17 +30,17 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "compared" }>;
 export interface Compared {
   readonly plan: StackPlan;
   /** In their order. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly RecordWrite[];
   /** For each change, the hashes that its record passes through. The last is the goal. */
   readonly courses: ReadonlyMap<string, readonly string[]>;
   /** The stack's ledger afterwards. */
   readonly entries: Entries;
   /** The wanted records that another stack owns, or may own. They are in no change, so nothing of them is shown. */
-  readonly borrowed: readonly { readonly record: Wanted; readonly isSame: boolean }[];
+  readonly borrowed: readonly { readonly record: WantedRecord; readonly isSame: boolean }[];
 }
 
 /** What a rehearsal has found. */
-export interface Outcome {
+export interface RehearsalOutcome {
   readonly start: State;
   readonly end: State;
   readonly steps: readonly Done[];
@@ -40,12 +49,12 @@ export interface Outcome {
 }
 
 /** @param isTakingOver adopts a global record also if a datacenter could not be asked about it. */
-export function compare(stack: Stack, survey: Survey, outcome: Outcome, isTakingOver: boolean): Compared {
+export function compare(stack: Stack, survey: StackSurvey, outcome: RehearsalOutcome, isTakingOver: boolean): Compared {
   const { owned, live, datacenter, owners, federation } = survey;
   const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
   const stepsOf = new Map<string, Done[]>();
   for (const step of outcome.steps) addTo(stepsOf, idOf(step), step);
-  const changes = [] as Change[];
+  const changes = [] as PlannedChange[];
   const courses = new Map<string, readonly string[]>();
   const entries = new Map(survey.released);
   const written = new Set<string>();
@@ -101,16 +110,21 @@ export function compare(stack: Stack, survey: Survey, outcome: Outcome, isTaking
   };
 }
 
-interface Difference extends Pick<Change, "action" | "before" | "after"> {
+interface Difference extends Pick<PlannedChange, "action" | "before" | "after"> {
   readonly course: readonly string[];
 }
 
-function difference(named: Named, { live }: Survey, outcome: Outcome, steps: readonly Done[]): Difference {
+function difference(
+  named: Named,
+  { live }: StackSurvey,
+  outcome: RehearsalOutcome,
+  steps: readonly Done[],
+): Difference {
   const { start, end } = outcome;
   const id = idOf(named);
   const isKey = named.kind === "key";
   const before = (start.get(id) ?? live.get(id))?.body ?? null;
-  let after: Body | null = before;
+  let after: RecordBody | null = before;
   if (steps.length > 0) after = isKey ? steps[0]!.body : (end.get(id)?.body ?? null);
   const from = hashOf(named, before);
   const to = after === before || (isKey && isSameKey(before, after)) ? from : hashOf(named, after);
@@ -123,7 +137,12 @@ function difference(named: Named, { live }: Survey, outcome: Outcome, steps: rea
 }
 
 /** What the ledger alone says about a record with a secret. */
-function guess(record: Wanted | undefined, entry: Entry | undefined, isLive: boolean, isLeaving: boolean): Difference {
+function guess(
+  record: WantedRecord | undefined,
+  entry: LedgerEntry | undefined,
+  isLive: boolean,
+  isLeaving: boolean,
+): Difference {
   if (record === undefined)
     return isLeaving
       ? { action: "keep", before: {}, after: {}, course: [UNKNOWN] }
@@ -135,17 +154,17 @@ function guess(record: Wanted | undefined, entry: Entry | undefined, isLive: boo
   return { action: isSame ? "keep" : "change", before: body, after: body, course: [UNKNOWN] };
 }
 
-const formOf = (record: Wanted): string =>
+const formOf = (record: WantedRecord): string =>
   hashOf(
     record,
     bodyWith(record, ({ variable }) => variable),
   );
 
-const isSameKey = (a: Body | null, b: Body | null): boolean =>
+const isSameKey = (a: RecordBody | null, b: RecordBody | null): boolean =>
   ["Value", "Flags", "ExpiresAt"].every((field) => a?.[field] === b?.[field]);
 
 /** @param unwritten the record's entry, if the plan does not write it. */
-function entryOf(record: Wanted, hash: string, unwritten: Entry | undefined): Entry {
+function entryOf(record: WantedRecord, hash: string, unwritten: LedgerEntry | undefined): LedgerEntry {
   const { kind, body, isSeed } = record;
   // A seed keeps the hash that it was created with. If it leaves the folder, what others wrote then counts as theirs.
   const sown = isSeed ? unwritten : undefined;
@@ -165,8 +184,8 @@ const byKindAndName = (a: Named, b: Named): number =>
   KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1);
 
 function notesOf(
-  change: Change,
-  { live, leaving, owners }: Survey,
+  change: PlannedChange,
+  { live, leaving, owners }: StackSurvey,
   isWanted: boolean,
   course: readonly string[],
 ): string[] {

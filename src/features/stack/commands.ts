@@ -1,6 +1,6 @@
 // `plan`, `apply` and `dump`. Not in Consul.
 import { count } from "../../causes/words.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../cli/command.ts";
 import { confirm, yesFlag } from "../../cli/confirm.ts";
 import { attempt } from "../../cli/error-text.ts";
 import type { CliIo } from "../../cli/io.ts";
@@ -58,7 +58,7 @@ function show(io: CliIo, plan: StackPlan, stack: Stack, format: (typeof FORMATS)
   io.stdout(`${report(shown, { format, colour: format === "text" && usesColour(io) }).trimEnd()}\n`);
 }
 
-const planCommand: Command = {
+const planCommand: CliCommand = {
   name: "plan",
   synopsis: "Shows what applying a folder of settings would change",
   operands: "[options] DIR",
@@ -106,7 +106,7 @@ async function savedPlanAt(call: Invocation, path: string): Promise<SavedPlan | 
   return saved;
 }
 
-const applyCommand: Command = {
+const applyCommand: CliCommand = {
   name: "apply",
   synopsis: "Makes a datacenter match a folder of settings (GitOps)",
   operands: "[options] DIR_OR_PLAN",
@@ -168,7 +168,7 @@ applied. If it is stopped, the same command finishes the work. A plan from
   },
 };
 
-const dumpCommand: Command = {
+const dumpCommand: CliCommand = {
   name: "dump",
   synopsis: "Writes a datacenter's settings into a folder",
   operands: "[options] DIR",
@@ -213,4 +213,4 @@ references to environment variables. The folder must be new or empty.`,
 };
 
 /** The three commands. */
-export const stackCommands: readonly Command[] = [planCommand, applyCommand, dumpCommand];
+export const stackCommands: readonly CliCommand[] = [planCommand, applyCommand, dumpCommand];

@@ -8,14 +8,14 @@ import { quote } from "../../util/quote.ts";
 import { listIn } from "./bodies.ts";
 import { isExpiring } from "./kinds/keys.ts";
 import { hidden, type Present } from "./kinds/kind.ts";
-import { type Entry, Ledger } from "./ledger.ts";
+import { type LedgerEntry, Ledger } from "./ledger.ts";
 import { federationOf, isGlobal } from "./ownership/datacenters.ts";
 import { Owners } from "./ownership/owners.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
 import { pathIn, secretPathsOf, valueOfKey } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
 import { identifyDatacenter } from "./survey.ts";
-import { type Body, idOf, type Named, type Secret, type StackRecord } from "./types.ts";
+import { type RecordBody, idOf, type Named, type SecretVariable, type StackRecord } from "./types.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out, and counted in a warning" }>;
 
@@ -82,16 +82,16 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
 type Found = Present & Pick<StackRecord, "secrets"> & { readonly isWithheld?: true };
 
 /** A record is left out unless each of its secrets can be found, and so replaced. */
-function withSecrets(present: Present, entry: Entry | undefined): Found {
+function withSecrets(present: Present, entry: LedgerEntry | undefined): Found {
   if (present.objection !== undefined) return present;
   const { kind, name, body } = present;
   const withheld = (objection: string): Found => ({ ...present, objection, isWithheld: true });
   if (entry?.Outside) return withheld("its stack took it from a link to a file that may be secret");
   const known = (entry?.Secrets ?? []).map((secret) => ({ ...secret, path: pathIn(body, secret.path) }));
-  if (!known.every((each): each is Secret => each.path !== null))
+  if (!known.every((each): each is SecretVariable => each.path !== null))
     return withheld("it holds a secret that cannot be told from the rest");
   const others = secretPathsOf(present, body).filter((path) => !known.some((each) => each.path.join() === path.join()));
-  const variableAt = (path: Secret["path"]): string =>
+  const variableAt = (path: SecretVariable["path"]): string =>
     [kind, name, ...(kind === "key" ? [] : [path.findLast((step) => typeof step === "string")])]
       .join("_")
       .replaceAll(/\W+/g, "_")
@@ -121,7 +121,7 @@ function variableChooser(): VariableChooser {
 function recordOf(found: Found, isSeed: boolean, variableFor: VariableChooser): StackRecord {
   const { kind, name, body, stored } = found;
   const secrets = (found.secrets ?? []).map(({ path, variable }) => {
-    const value = path.reduce<unknown>((outer, step) => (outer as Body)[step], body);
+    const value = path.reduce<unknown>((outer, step) => (outer as RecordBody)[step], body);
     return { path, variable: variableFor(variable, value) };
   });
   // Nobody may run these checks, so a new datacenter starts them with their present status.

@@ -4,19 +4,19 @@ import { foldSnake } from "../../util/decode-json.ts";
 import { quote } from "../../util/quote.ts";
 import { listIn } from "./bodies.ts";
 import { isExpiring } from "./kinds/keys.ts";
-import type { Step } from "./kinds/kind.ts";
+import type { RecordWrite } from "./kinds/kind.ts";
 import { storedSecrets } from "./secrets.ts";
 import type { State } from "./state.ts";
-import type { Survey } from "./survey.ts";
+import type { StackSurvey } from "./survey.ts";
 import {
   idOf,
   type Named,
-  type Secret,
+  type SecretVariable,
   type StackPlan,
   type FileProblem,
   type Stack,
   type Waivers,
-  type Wanted,
+  type WantedRecord,
 } from "./types.ts";
 
 const NAMED_MAX = 5;
@@ -32,7 +32,7 @@ export function some(all: readonly Named[]): string {
 }
 
 /** Each stop says what to do. */
-export function addStops(stack: Stack, survey: Survey, plan: StackPlan, waivers: Waivers): void {
+export function addStops(stack: Stack, survey: StackSurvey, plan: StackPlan, waivers: Waivers): void {
   const deletions = plan.changes.filter(({ action }) => action === "delete").length;
   const keepsNone = !stack.records.some((record) => survey.owned.has(idOf(record)));
   const name = quote(stack.name);
@@ -46,10 +46,10 @@ export function addStops(stack: Stack, survey: Survey, plan: StackPlan, waivers:
   if (!waivers.overwrite) plan.stops.push(...handStops(plan, survey.live), ...secretStops(stack, survey, plan));
 }
 
-const placeOf = ({ path }: Secret): string => foldSnake(path.filter((step) => typeof step === "string").join());
+const placeOf = ({ path }: SecretVariable): string => foldSnake(path.filter((step) => typeof step === "string").join());
 
 /** A plan cannot show that a new variable, as after a dump, has another value than the secret that it stands for. */
-function secretStops({ records }: Stack, { owned }: Survey, { changes }: StackPlan): string[] {
+function secretStops({ records }: Stack, { owned }: StackSurvey, { changes }: StackPlan): string[] {
   const secretsOf = new Map(records.map((record) => [idOf(record), record.secrets ?? []]));
   const replaced = changes.filter((change) => {
     const { kind, name, action, before, after } = change;
@@ -68,7 +68,7 @@ function secretStops({ records }: Stack, { owned }: Survey, { changes }: StackPl
 
 function addEnvironment(
   { name, env, records }: Stack,
-  { ledger, owned }: Survey,
+  { ledger, owned }: StackSurvey,
   plan: StackPlan,
   waivers: Waivers,
 ): void {
@@ -108,13 +108,17 @@ function handStops(plan: StackPlan, live: State): string[] {
 }
 
 /** The IDs of the records that a role or a binding rule names. */
-export function linksOf({ kind, body }: Pick<Wanted, "kind" | "body">): string[] {
+export function linksOf({ kind, body }: Pick<WantedRecord, "kind" | "body">): string[] {
   if (kind === "binding-rule") return [`auth-method ${body["AuthMethod"]}`, `${body["BindType"]} ${body["BindName"]}`];
   return kind === "role" ? listIn(body, "Policies").map(({ Name }) => `policy ${Name}`) : [];
 }
 
 /** A server lets a policy, a role or an auth method go, and what names it silently stops working. */
-export function danglingLinks(records: readonly Wanted[], goals: readonly Step[], live: State): FileProblem[] {
+export function danglingLinks(
+  records: readonly WantedRecord[],
+  goals: readonly RecordWrite[],
+  live: State,
+): FileProblem[] {
   const fates = new Map<string, string>();
   for (const goal of goals) {
     const old = live.get(idOf(goal))?.aliasOf;
@@ -129,9 +133,14 @@ export function danglingLinks(records: readonly Wanted[], goals: readonly Step[]
 }
 
 /** Keys are not rehearsed, and their limit is the agent's own. */
-export async function oversizedKeys(api: Transport, records: readonly Wanted[], live: State): Promise<FileProblem[]> {
-  const bytesOf = ({ body }: Wanted): number => Math.floor((String(body["Value"]).replace(/=*$/, "").length * 3) / 4);
-  const isNew = (record: Wanted): boolean => live.get(idOf(record))?.body["Value"] !== record.body["Value"];
+export async function oversizedKeys(
+  api: Transport,
+  records: readonly WantedRecord[],
+  live: State,
+): Promise<FileProblem[]> {
+  const bytesOf = ({ body }: WantedRecord): number =>
+    Math.floor((String(body["Value"]).replace(/=*$/, "").length * 3) / 4);
+  const isNew = (record: WantedRecord): boolean => live.get(idOf(record))?.body["Value"] !== record.body["Value"];
   const large = records.filter((each) => each.kind === "key" && isNew(each) && bytesOf(each) > VALUE_BYTES_DEFAULT);
   if (large.length === 0) return [];
   const self = await api.read<{ DebugConfig?: { KVMaxValueSize?: number } }>("agent/self").catch((error: unknown) => {

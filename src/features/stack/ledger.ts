@@ -7,8 +7,8 @@ import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { isObject } from "../../util/is-object.ts";
 import { quote } from "../../util/quote.ts";
-import { hasId, type Present, readWhole, type Step } from "./kinds/kind.ts";
-import { type Kind, KINDS, type Named, RESERVED_PREFIX, type Secret } from "./types.ts";
+import { hasId, type Present, readWhole, type RecordWrite } from "./kinds/kind.ts";
+import { type RecordKindName, KINDS, type Named, RESERVED_PREFIX, type SecretVariable } from "./types.ts";
 
 const FORMAT = 1;
 /**
@@ -17,10 +17,10 @@ const FORMAT = 1;
 const PAGE_BYTES = 96 * 1024;
 
 /** What a stack remembers of one record. */
-export interface Entry {
+export interface LedgerEntry {
   /** The hash of what was applied. While a run is unfinished, also those of what it means to write. */
   readonly Hashes: readonly string[];
-  readonly Secrets?: readonly Secret[];
+  readonly Secrets?: readonly SecretVariable[];
   /** The hash of a record with secrets, with the names of its variables in their places. */
   readonly Form?: string;
   /** It came from a file outside the folder. */
@@ -36,7 +36,7 @@ export interface Entry {
 }
 
 /** True if the record's body may not be shown. */
-export const isSecretEntry = (entry: Entry | undefined): boolean => Boolean(entry?.Secrets ?? entry?.Outside);
+export const isSecretEntry = (entry: LedgerEntry | undefined): boolean => Boolean(entry?.Secrets ?? entry?.Outside);
 
 /** The marks of the folder that a stack was applied from. Version 0.3.0 wrote none. */
 export interface Known {
@@ -53,11 +53,11 @@ export interface Heading extends Known {
 }
 
 /** Entries by `idOf`. */
-export type Entries = ReadonlyMap<string, Entry>;
+export type Entries = ReadonlyMap<string, LedgerEntry>;
 
 /** The entries, with the IDs that their records have in `state`. */
 export function withIds(entries: Entries, state: ReadonlyMap<string, Present>): Entries {
-  const completed = Array.from(entries, ([id, entry]): [string, Entry] => {
+  const completed = Array.from(entries, ([id, entry]): [string, LedgerEntry] => {
     const present = state.get(id);
     return [id, present && hasId(present) ? { ...entry, ID: String(present.stored["ID"]) } : entry];
   });
@@ -73,7 +73,7 @@ interface Page {
 /** The kind and the name in an ID. */
 export function namedBy(id: string): Named {
   const space = id.indexOf(" ");
-  return { kind: id.slice(0, space) as Kind, name: id.slice(space + 1) };
+  return { kind: id.slice(0, space) as RecordKindName, name: id.slice(space + 1) };
 }
 
 /** The prefix of one stack's pages. */
@@ -88,9 +88,9 @@ function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
     // It is refused below.
   }
   const entries = [page?.Owned, page?.Released].flatMap((each) =>
-    Object.entries(isObject(each) ? (each as Record<string, Entry>) : {}),
+    Object.entries(isObject(each) ? (each as Record<string, LedgerEntry>) : {}),
   );
-  const isKnown = ([id, entry]: [string, Entry]): boolean =>
+  const isKnown = ([id, entry]: [string, LedgerEntry]): boolean =>
     KINDS.includes(namedBy(id).kind) && Array.isArray(entry?.Hashes);
   if (page?.Format !== FORMAT || typeof page.Stack !== "string" || !entries.every(isKnown))
     throw new CliError(
@@ -103,9 +103,9 @@ function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
 
 /** Released entries stand apart from the owned ones. */
 function pageText({ Stack, Env, ID, Location, Primary }: Heading, ids: readonly string[], entries: Entries): string {
-  const listed = (isReleased: boolean): [string, Entry][] =>
+  const listed = (isReleased: boolean): [string, LedgerEntry][] =>
     ids
-      .map((id): [string, Entry] => [id, entries.get(id)!])
+      .map((id): [string, LedgerEntry] => [id, entries.get(id)!])
       .filter(([, { Released = false }]) => Released === isReleased);
   const Owned = Object.fromEntries(listed(false));
   const released = listed(true);
@@ -129,7 +129,7 @@ export class Ledger {
   }
 
   /** Every entry of every stack, also the released ones. */
-  get all(): { stack: string; id: string; entry: Entry }[] {
+  get all(): { stack: string; id: string; entry: LedgerEntry }[] {
     return this.#pages.flatMap(({ heading, entries }) =>
       Array.from(entries, ([id, entry]) => ({ stack: heading.Stack, id, entry })),
     );
@@ -141,7 +141,7 @@ export class Ledger {
   }
 
   /** The entries of one stack, also the released ones. */
-  entriesOf(stack: string): [string, Entry][] {
+  entriesOf(stack: string): [string, LedgerEntry][] {
     return this.#own(stack).flatMap(({ entries }) => [...entries]);
   }
 
@@ -151,7 +151,7 @@ export class Ledger {
   }
 
   /** The writes that make `entries` the stack's list, each with the key that it replaces. */
-  writesFor(heading: Heading, entries: Entries): [Step, Present | undefined][] {
+  writesFor(heading: Heading, entries: Entries): [RecordWrite, Present | undefined][] {
     const own = this.#own(heading.Stack);
     const pages = new Map(own.map((page) => [page.key.name, [...page.entries.keys()].filter((id) => entries.has(id))]));
     const placed = new Set([...pages.values()].flat());
@@ -165,7 +165,7 @@ export class Ledger {
       for (; bytes < PAGE_BYTES && fresh.length > 0; bytes += sizeOf(ids.at(-1)!)) ids.push(fresh.pop()!);
     }
     const keys = new Map(own.map(({ key }) => [key.name, key]));
-    return [...pages].flatMap(([name, ids]): [Step, Present | undefined][] => {
+    return [...pages].flatMap(([name, ids]): [RecordWrite, Present | undefined][] => {
       const Value = encodeBase64(utf8(pageText(heading, ids, entries)));
       if (ids.length > 0 && keys.get(name)?.body["Value"] === Value) return [];
       return [[{ kind: "key", name, body: ids.length === 0 ? null : { Value } }, keys.get(name)]];

@@ -2,7 +2,7 @@
 import { CliError } from "../../cli/cli-error.ts";
 import type { WireKeyValue } from "../../client/kv/requests.ts";
 import { ClientError, type Transport } from "../../client/transport.ts";
-import { type Body, RESERVED_PREFIX } from "./types.ts";
+import { type RecordBody, RESERVED_PREFIX } from "./types.ts";
 
 /** The key. */
 export const LOCK_KEY: string = `${RESERVED_PREFIX}lock`;
@@ -12,19 +12,19 @@ const RENEW_MS = 3000;
 const RETRY_MS = 250;
 
 /** The time, as a run sees it. */
-export interface Clock {
+export interface RunClock {
   now(): number;
   sleep(ms: number): Promise<void>;
 }
 
 /** A session for one run. It has no timer: a rehearsal may keep the thread, so the work itself calls `keep`. */
-export class Lock {
+export class RunLock {
   readonly #api: Transport;
-  readonly #clock: Clock;
+  readonly #clock: RunClock;
   readonly #session: string;
   #renewedMs: number;
 
-  private constructor(api: Transport, clock: Clock, session: string, renewedMs: number) {
+  private constructor(api: Transport, clock: RunClock, session: string, renewedMs: number) {
     this.#api = api;
     this.#clock = clock;
     this.#session = session;
@@ -32,7 +32,7 @@ export class Lock {
   }
 
   /** @param waiting called while another run has the lock. @throws CliError */
-  static async take(api: Transport, clock: Clock, waitMs: number, waiting: () => Promise<void>): Promise<Lock> {
+  static async take(api: Transport, clock: RunClock, waitMs: number, waiting: () => Promise<void>): Promise<RunLock> {
     const startMs = clock.now();
     const session = { Name: "proconsul apply", TTL, LockDelay: "1ms", Behavior: "delete" };
     const { ID } = await api.write<{ ID: string }>("PUT", "session/create", {}, {}, session).catch((error: unknown) => {
@@ -41,7 +41,7 @@ export class Lock {
         'Nothing was written. For its lock, the token needs session write on the agent\'s node, as in session_prefix "".',
       );
     });
-    const lock = new Lock(api, clock, ID, startMs);
+    const lock = new RunLock(api, clock, ID, startMs);
     try {
       while (!(await api.write<boolean>("PUT", `kv/${LOCK_KEY}`, {}, { acquire: ID }))) {
         if (clock.now() - startMs >= waitMs) throw await busy(api);
@@ -57,7 +57,7 @@ export class Lock {
   }
 
   /** An operation that fails its transaction unless the lock is held. */
-  get guard(): Body {
+  get guard(): RecordBody {
     return { KV: { Verb: "check-session", Key: LOCK_KEY, Session: this.#session } };
   }
 

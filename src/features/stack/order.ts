@@ -2,35 +2,40 @@
 import { ClientError, type Transport } from "../../client/transport.ts";
 import { readConfigEntry } from "../mesh/endpoints/config-entry.ts";
 import { CHECKED_KINDS, partsOf, readEntry } from "./kinds/config-entries.ts";
-import type { Step } from "./kinds/kind.ts";
+import type { RecordWrite } from "./kinds/kind.ts";
 import type { State, Tick } from "./state.ts";
 import { StrictIngress } from "./strict-ingress.ts";
-import { type Body, idOf, KINDS } from "./types.ts";
-import { Conflict, StepWriter } from "./writer.ts";
+import { type RecordBody, idOf, KINDS } from "./types.ts";
+import { WriteConflict, StepWriter } from "./writer.ts";
 
 /** These may be removed for a moment, in this order. Intentions never are, because that would change who may call. */
 const REMOVABLE = ["ingress-gateway", "service-router", "service-splitter", "service-resolver"];
 
 /** A step that the rehearsal has accepted. */
-export interface Done extends Step {
+export interface Done extends RecordWrite {
   /** Set if it only makes way for others: the record as it then is. */
-  readonly interim?: { readonly body: Body | null };
+  readonly interim?: { readonly body: RecordBody | null };
 }
 
 /** The steps in their order, and why the others were refused. */
 export interface Ordered {
   readonly done: readonly Done[];
-  readonly refused: ReadonlyMap<Step, string>;
+  readonly refused: ReadonlyMap<RecordWrite, string>;
 }
 
 /** What others rely on is written first, and deleted last. */
-function rankOf({ kind, name, body }: Step): number {
+function rankOf({ kind, name, body }: RecordWrite): number {
   const rank = 100 * KINDS.indexOf(kind) + (kind === "config" ? CHECKED_KINDS.indexOf(partsOf(name)[0]) + 1 : 0);
   return body === null ? 10_000 - rank : rank;
 }
 
 /** Carries out the steps on an agent in memory, whose records are `state`. */
-export async function carryOut(api: Transport, state: State, steps: readonly Step[], tick: Tick): Promise<Ordered> {
+export async function carryOut(
+  api: Transport,
+  state: State,
+  steps: readonly RecordWrite[],
+  tick: Tick,
+): Promise<Ordered> {
   const search = new Search(api, state, steps, tick);
   let stuck = await search.settle(steps);
   if (stuck.length > 0) stuck = await search.withBothSubsets(stuck);
@@ -42,14 +47,14 @@ export async function carryOut(api: Transport, state: State, steps: readonly Ste
 
 class Search {
   readonly done: Done[] = [];
-  readonly reasons = new Map<Step, string>();
+  readonly reasons = new Map<RecordWrite, string>();
   readonly #api: Transport;
   readonly #writer: StepWriter;
   readonly #strict: StrictIngress;
   readonly #total: number;
   readonly #tick: Tick;
 
-  constructor(api: Transport, state: State, goals: readonly Step[], tick: Tick) {
+  constructor(api: Transport, state: State, goals: readonly RecordWrite[], tick: Tick) {
     this.#api = api;
     this.#writer = new StepWriter(api, state);
     this.#strict = new StrictIngress([...state.values()], goals);
@@ -71,11 +76,11 @@ class Search {
   }
 
   /** A subset and those that use it cannot change at once. So a resolver first gets the old subsets and the new. */
-  async withBothSubsets(stuck: readonly Step[]): Promise<Step[]> {
+  async withBothSubsets(stuck: readonly RecordWrite[]): Promise<RecordWrite[]> {
     for (const { kind, name, body } of stuck) {
       if (kind !== "config" || body === null || partsOf(name)[0] !== "service-resolver") continue;
-      const old: Body = (await readEntry(this.#api, name))?.body ?? { Kind: body["Kind"], Name: body["Name"] };
-      const Subsets = { ...(old["Subsets"] as Body), ...subsetsOf(body) };
+      const old: RecordBody = (await readEntry(this.#api, name))?.body ?? { Kind: body["Kind"], Name: body["Name"] };
+      const Subsets = { ...(old["Subsets"] as RecordBody), ...subsetsOf(body) };
       if (!(await this.#attempt({ kind, name, body: { ...old, Subsets } }))) continue;
       this.done.push({ ...this.done.pop()!, interim: { body: (await readEntry(this.#api, name))!.body } });
     }
@@ -86,20 +91,20 @@ class Search {
    * The last way, as for a new protocol of services that share a route: removes the stack's routes that have to do with
    * the stuck entries, and writes them again afterwards. Returns true if all is done then.
    */
-  async withRemovals(first: readonly Step[], all: readonly Step[]): Promise<boolean> {
+  async withRemovals(first: readonly RecordWrite[], all: readonly RecordWrite[]): Promise<boolean> {
     let stuck = first.filter(({ kind }) => kind === "config");
     if (stuck.length < first.length) return false;
-    const entries: { step: Step; mentions: Set<string> }[] = [];
+    const entries: { step: RecordWrite; mentions: Set<string> }[] = [];
     for (const step of all.filter(({ kind }) => kind === "config")) {
       const now = await readEntry(this.#api, step.name);
       if (now !== undefined || stuck.includes(step))
         entries.push({ step, mentions: mentionsIn([now?.body, step.body]) });
     }
-    const removed: Step[] = [];
+    const removed: RecordWrite[] = [];
     for (const kind of REMOVABLE) {
       const blocking = relatedTo(stuck, entries).filter(({ name }) => partsOf(name)[0] === kind);
       const removals = new Map(blocking.map((step) => [step, { ...step, body: null, interim: { body: null } }]));
-      const kept = new Set<Step>(await this.settle([...removals.values()]));
+      const kept = new Set<RecordWrite>(await this.settle([...removals.values()]));
       const gone = new Set(blocking.filter((step) => !kept.has(removals.get(step)!)));
       removed.push(...gone);
       stuck = await this.settle(stuck.filter((step) => !gone.has(step)));
@@ -122,7 +127,7 @@ class Search {
       this.done.push(step);
       return true;
     } catch (error) {
-      if (!(error instanceof ClientError || error instanceof Conflict)) throw error;
+      if (!(error instanceof ClientError || error instanceof WriteConflict)) throw error;
       const other = `${idOf(step)} exists in another spelling, because such names ignore case`;
       const isTaken = step.kind === "config" || error.message.endsWith("index is stale");
       this.reasons.set(
@@ -134,9 +139,9 @@ class Search {
   }
 }
 
-function subsetsOf(body: Body): Body {
+function subsetsOf(body: RecordBody): RecordBody {
   try {
-    return { ...(readConfigEntry(body) as { Subsets?: Body }).Subsets };
+    return { ...(readConfigEntry(body) as { Subsets?: RecordBody }).Subsets };
   } catch {
     return {};
   }
@@ -151,7 +156,10 @@ function mentionsIn(value: unknown, found: Set<string> = new Set()): Set<string>
 }
 
 /** The entries that share a service with the stuck ones, also through others. The defaults of proxies concern all. */
-function relatedTo(stuck: readonly Step[], entries: readonly { step: Step; mentions: Set<string> }[]): Step[] {
+function relatedTo(
+  stuck: readonly RecordWrite[],
+  entries: readonly { step: RecordWrite; mentions: Set<string> }[],
+): RecordWrite[] {
   if (stuck.some(({ name }) => name.startsWith("proxy-defaults/"))) return entries.map(({ step }) => step);
   const byService = new Map<string, (typeof entries)[number][]>();
   for (const entry of entries)

@@ -7,15 +7,15 @@ import { compare, type Compared } from "./changes.ts";
 import { NOT_SHOWN, shownPlace } from "./folder/problems.ts";
 import { addStops, danglingLinks, linksOf, oversizedKeys } from "./guards.ts";
 import { addImpact } from "./impact/index.ts";
-import type { Step } from "./kinds/kind.ts";
+import type { RecordWrite } from "./kinds/kind.ts";
 import { type Heading, namedBy } from "./ledger.ts";
 import { carryOut } from "./order.ts";
 import { addOwnership } from "./ownership/stops.ts";
 import { isRehearsed, type Rehearsal, rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { maskerOf, storedSecrets } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
-import { type Survey, surveyOf } from "./survey.ts";
-import { idOf, type MemoryAgent, type FileProblem, type Stack, type Waivers, type Wanted } from "./types.ts";
+import { type StackSurvey, surveyOf } from "./survey.ts";
+import { idOf, type MemoryAgent, type FileProblem, type Stack, type Waivers, type WantedRecord } from "./types.ts";
 
 const USERS_MAX = 5;
 
@@ -28,7 +28,7 @@ export interface Planner {
 
 /** A plan, and all that it takes to carry it out. */
 export interface Planned extends Compared {
-  readonly survey: Survey;
+  readonly survey: StackSurvey;
   /** That of the stack's ledger afterwards. */
   readonly heading: Heading;
 }
@@ -59,7 +59,7 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
   try {
     const goals = goalsOf(stack, survey);
     const { transport } = rehearsal.agent;
-    const isTried = (step: Step): boolean =>
+    const isTried = (step: RecordWrite): boolean =>
       isRehearsed(step) && (step.body !== null || rehearsal.state.has(idOf(step)));
     const { done, refused } = await carryOut(transport, rehearsal.state, goals.filter(isTried), tick);
     const unknown = withDependents(survey.unknown, [...refused.keys()]);
@@ -105,9 +105,9 @@ function addRecognition(planned: Planned): void {
 }
 
 /** A write for each wanted record, and a deletion for each that is owned and no longer wanted. */
-function goalsOf({ records }: Stack, { named, live, owned, leaving }: Survey): Step[] {
+function goalsOf({ records }: Stack, { named, live, owned, leaving }: StackSurvey): RecordWrite[] {
   const wanted = new Set(records.map(idOf));
-  const isSown = (record: Wanted): boolean =>
+  const isSown = (record: WantedRecord): boolean =>
     live.has(idOf(record)) || owned.get(idOf(record))?.Hashes.includes(ABSENT) === false;
   const unwanted = named.filter((each) => !wanted.has(idOf(each)) && live.has(idOf(each)) && !leaving.has(idOf(each)));
   // Deleting a node would take with it all that others have there.
@@ -128,13 +128,13 @@ function goalsOf({ records }: Stack, { named, live, owned, leaving }: Survey): S
 }
 
 /** If the rehearsal refuses a record for lack of its secret, the records that name it cannot be compared either. */
-function withDependents(unknown: ReadonlySet<string>, refused: readonly Step[]): ReadonlySet<string> {
+function withDependents(unknown: ReadonlySet<string>, refused: readonly RecordWrite[]): ReadonlySet<string> {
   const missing = new Set(refused.map(idOf).filter((id) => unknown.has(id)));
   const dependents = refused.filter(({ kind, body }) => body && linksOf({ kind, body }).some((id) => missing.has(id)));
   return new Set([...unknown, ...dependents.map(idOf)]);
 }
 
-function notesOf({ warnings = [] }: Stack, { unknown, owners }: Survey, { leftOut }: Rehearsal): string[] {
+function notesOf({ warnings = [] }: Stack, { unknown, owners }: StackSurvey, { leftOut }: Rehearsal): string[] {
   const notes = warnings.map((warning) => `${shownPlace(warning)}: ${warning.message}`);
   for (const [id, why] of leftOut)
     notes.push(`The dry run leaves out ${id}, which it refused${owners.secretIn(namedBy(id)) ? "." : `: ${why}`}`);
@@ -143,7 +143,7 @@ function notesOf({ warnings = [] }: Stack, { unknown, owners }: Survey, { leftOu
   return notes;
 }
 
-function problemOf(step: Step, why: string, { records, name }: Stack): FileProblem {
+function problemOf(step: RecordWrite, why: string, { records, name }: Stack): FileProblem {
   const wanted = records.find((record) => record.kind === step.kind && record.name === step.name);
   if (wanted?.isOutside) return { ...wanted.place, message: NOT_SHOWN };
   if (wanted !== undefined) return { ...wanted.place, message: why + usersOfSubset(why, wanted, records) };
@@ -151,10 +151,10 @@ function problemOf(step: Step, why: string, { records, name }: Stack): FileProbl
 }
 
 /** A server blames the resolver for a missing subset, though the fault may be in the entries that still use it. */
-function usersOfSubset(why: string, resolver: Wanted, records: readonly Wanted[]): string {
+function usersOfSubset(why: string, resolver: WantedRecord, records: readonly WantedRecord[]): string {
   const [, service, subset] = /service "(.*?)" does not have a subset named (".*?")/.exec(why) ?? [];
   if (subset === undefined || resolver.name !== `service-resolver/${service}`) return "";
-  const uses = ({ kind, body }: Wanted): boolean =>
+  const uses = ({ kind, body }: WantedRecord): boolean =>
     kind === "config" && [`"${service}"`, subset].every((word) => stringifyJson(body).includes(word));
   const paths = records.filter((each) => each !== resolver && uses(each)).map(({ place }) => place.path);
   return paths.length === 0 ? "" : `. It is named in ${paths.slice(0, USERS_MAX).join(", ")}`;

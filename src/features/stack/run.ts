@@ -13,7 +13,7 @@ import type { Tick } from "./state.ts";
 import type { Stack } from "./types.ts";
 
 /** One run of a command. */
-export interface Run {
+export interface StackRun {
   readonly tick: Tick;
   readonly startAgent: StartAgent;
   /** Ends the line of progress, before other output. */
@@ -23,11 +23,11 @@ export interface Run {
 }
 
 /** Runs `work`, and words its errors. @throws CliError */
-export function running(call: Invocation, work: (run: Run) => Promise<number>): Promise<number> {
+export function running(call: Invocation, work: (run: StackRun) => Promise<number>): Promise<number> {
   const { io } = call;
   const progress = progressOf(io);
   let mask = (text: string): string => text;
-  const run: Run = {
+  const run: StackRun = {
     async tick(what, done, total) {
       if (interrupted.has(call)) throw new CliError("interrupted");
       progress.step(what, done, total);

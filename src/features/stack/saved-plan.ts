@@ -7,13 +7,13 @@ import { UNKNOWN } from "./bodies.ts";
 import { type FolderFiles, readFolder } from "./folder/read.ts";
 import type { Planned } from "./plan.ts";
 import { bodyIn, bodyWith, type Variables } from "./secrets.ts";
-import type { Identity } from "./survey.ts";
-import { idOf, KINDS, type Stack, type Waivers, type Wanted } from "./types.ts";
+import type { DatacenterIdentity } from "./survey.ts";
+import { idOf, KINDS, type Stack, type Waivers, type WantedRecord } from "./types.ts";
 
 const FORMAT = "proconsul plan 1";
 
 /** What somebody has agreed to. */
-export interface Review extends Identity {
+export interface Review extends DatacenterIdentity {
   readonly courses: readonly (readonly [id: string, hashes: readonly string[]])[];
 }
 
@@ -72,7 +72,7 @@ export async function withLinkedFiles(
   if (!stack.records.some(({ isOutside }) => isOutside)) return stack;
   const now = await readFolder(files, dir, { env: stack.env, variables });
   const found = new Map(now.stack.records.map((record) => [idOf(record), record]));
-  const filled = (record: Wanted): Wanted => {
+  const filled = (record: WantedRecord): WantedRecord => {
     const body = found.get(idOf(record))?.body;
     if (body !== undefined && !now.problems.some(({ path }) => path === record.place.path)) return { ...record, body };
     throw new CliError(

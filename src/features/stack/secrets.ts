@@ -3,7 +3,7 @@ import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { foldSnake } from "../../util/decode-json.ts";
 import { isSecret, secretPaths } from "../../util/secrets.ts";
-import type { Body, Named, Secret, StackRecord } from "./types.ts";
+import type { RecordBody, Named, SecretVariable, StackRecord } from "./types.ts";
 
 /** The environment's variables. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -12,19 +12,21 @@ export type Variables = Readonly<Record<string, string | undefined>>;
 const MASK = "(secret)";
 
 /** A copy of `value` with something else at `path`. It is unchanged if the path leads nowhere. */
-function replaced(value: unknown, [step, ...rest]: Secret["path"], by: unknown): unknown {
+function replaced(value: unknown, [step, ...rest]: SecretVariable["path"], by: unknown): unknown {
   if (step === undefined) return by;
   if (typeof value !== "object" || value === null || !Object.hasOwn(value, step)) return value;
-  const inner = replaced((value as Body)[step], rest, by);
+  const inner = replaced((value as RecordBody)[step], rest, by);
   return Array.isArray(value) ? value.with(step as number, inner) : { ...value, [step]: inner };
 }
 
 /** The record's body, with what `valueOf` gives in the place of each secret. */
-export const bodyWith = ({ body, secrets = [] }: StackRecord, valueOf: (secret: Secret) => unknown): Body =>
-  secrets.reduce((done, secret) => replaced(done, secret.path, valueOf(secret)) as Body, body);
+export const bodyWith = (
+  { body, secrets = [] }: StackRecord,
+  valueOf: (secret: SecretVariable) => unknown,
+): RecordBody => secrets.reduce((done, secret) => replaced(done, secret.path, valueOf(secret)) as RecordBody, body);
 
 /** The record's body, with the values of its variables. One that is not set counts as empty. */
-export const bodyIn = (record: StackRecord, variables: Variables): Body =>
+export const bodyIn = (record: StackRecord, variables: Variables): RecordBody =>
   bodyWith(record, ({ variable }) => {
     const value = variables[variable] ?? "";
     return record.kind === "key" ? encodeBase64(utf8(value)) : value;
@@ -58,12 +60,12 @@ const SORTED_LISTS = new Set([
 ]);
 
 /** Finds a path of a file in a server's body, which may spell fields otherwise, and have a list for a single block. */
-export function pathIn(value: unknown, path: Secret["path"]): Secret["path"] | null {
+export function pathIn(value: unknown, path: SecretVariable["path"]): SecretVariable["path"] | null {
   const [step, ...rest] = path;
   if (step === undefined) return typeof value === "string" ? [] : null;
   if (typeof value !== "object" || value === null) return null;
-  const below = (at: string | number, steps: Secret["path"]): Secret["path"] | null => {
-    const inner = pathIn((value as Body)[at], steps);
+  const below = (at: string | number, steps: SecretVariable["path"]): SecretVariable["path"] | null => {
+    const inner = pathIn((value as RecordBody)[at], steps);
     return inner && [at, ...inner];
   };
   if (Array.isArray(value)) return typeof step === "number" ? below(step, rest) : below(0, path);
@@ -71,28 +73,28 @@ export function pathIn(value: unknown, path: Secret["path"]): Secret["path"] | n
   const field = Object.hasOwn(value, step)
     ? step
     : Object.keys(value).find((each) => foldSnake(each) === foldSnake(step));
-  const isMoved = SORTED_LISTS.has(field ?? "") && ((value as Body)[field!] as unknown[]).length > 1;
+  const isMoved = SORTED_LISTS.has(field ?? "") && ((value as RecordBody)[field!] as unknown[]).length > 1;
   return field === undefined || isMoved ? null : below(field, rest);
 }
 
 /** The texts in a server's record that may be these secrets. A key is never quoted, and has none. */
-export function storedSecrets({ kind, body }: StackRecord, secrets: readonly Secret[] = []): string[] {
+export function storedSecrets({ kind, body }: StackRecord, secrets: readonly SecretVariable[] = []): string[] {
   const textsAt = (value: unknown, [step, ...rest]: readonly string[]): string[] => {
     if (Array.isArray(value)) return value.flatMap((item) => textsAt(item, step === undefined ? [] : [step, ...rest]));
     if (step === undefined) return typeof value === "string" && value !== "" ? [value] : [];
     const fields = typeof value === "object" && value !== null ? Object.entries(value) : [];
     return fields.flatMap(([field, inner]) => (foldSnake(field) === foldSnake(step) ? textsAt(inner, rest) : []));
   };
-  const fieldsOf = ({ path }: Secret): string[] => path.filter((step) => typeof step === "string");
+  const fieldsOf = ({ path }: SecretVariable): string[] => path.filter((step) => typeof step === "string");
   return kind === "key" ? [] : secrets.flatMap((secret) => textsAt(body, fieldsOf(secret)));
 }
 
 /** The bytes of a key. */
-export const valueOfKey = (body: Body | null): Uint8Array =>
+export const valueOfKey = (body: RecordBody | null): Uint8Array =>
   decodeBase64((body?.["Value"] as string | null | undefined) ?? "");
 
 /** The places in a record that are secret wherever their values come from. */
-export function secretPathsOf({ kind, name }: Named, body: Body | null): Secret["path"][] {
+export function secretPathsOf({ kind, name }: Named, body: RecordBody | null): SecretVariable["path"][] {
   if (kind !== "key") return secretPaths(body);
   return isSecret(name, text(valueOfKey(body))) ? [["Value"]] : [];
 }

@@ -7,10 +7,10 @@ import { keys } from "./kinds/keys.ts";
 import type { KindApi, Present } from "./kinds/kind.ts";
 import { queries } from "./kinds/queries.ts";
 import { urls } from "./kinds/urls.ts";
-import { idOf, type Kind, KINDS, type Named } from "./types.ts";
+import { idOf, type RecordKindName, KINDS, type Named } from "./types.ts";
 
 /** Each kind's routes. */
-export const KIND_APIS: Readonly<Record<Kind, KindApi>> = {
+export const KIND_APIS: Readonly<Record<RecordKindName, KindApi>> = {
   ...aclKinds,
   key: keys,
   node: nodes,
@@ -21,7 +21,7 @@ export const KIND_APIS: Readonly<Record<Kind, KindApi>> = {
 };
 
 /** A change of the first can change or break the second, or the other way round. */
-const READ_TOGETHER: readonly (readonly Kind[])[] = [
+const READ_TOGETHER: readonly (readonly RecordKindName[])[] = [
   ["policy", "role"],
   ["auth-method", "binding-rule"],
 ];
@@ -34,8 +34,9 @@ export type Tick = (what: string, done: number, total: number) => Promise<void>;
 
 /** Reads these records, and those that a server checks them against. Null reads all. */
 export async function readState(api: Transport, named: readonly Named[] | null, tick: Tick): Promise<State> {
-  const names = new Map<Kind, Set<string>>();
-  const add = (kind: Kind, name: string): unknown => names.set(kind, (names.get(kind) ?? new Set<string>()).add(name));
+  const names = new Map<RecordKindName, Set<string>>();
+  const add = (kind: RecordKindName, name: string): unknown =>
+    names.set(kind, (names.get(kind) ?? new Set<string>()).add(name));
   for (const { kind, name } of named ?? []) add(kind, name);
   // A service's node may be another stack's.
   for (const name of names.get("service") ?? []) add("node", name.split("/")[0]!);

@@ -4,14 +4,14 @@ import type { ConfigEntryInput } from "../../types/records.ts";
 import { protocolOf } from "../mesh/config-entry/chain-rules.ts";
 import { readConfigEntry } from "../mesh/endpoints/config-entry.ts";
 import { listIn } from "./bodies.ts";
-import type { Step } from "./kinds/kind.ts";
+import type { RecordWrite } from "./kinds/kind.ts";
 
 const INGRESS = "ingress-gateway/";
 const MATTERS = /^(?:ingress-gateway|service-defaults|proxy-defaults)\//;
 
-const matters = ({ kind, name }: Step): boolean => kind === "config" && MATTERS.test(name);
+const matters = ({ kind, name }: RecordWrite): boolean => kind === "config" && MATTERS.test(name);
 
-function entryOf({ body }: Step): ConfigEntryInput | null {
+function entryOf({ body }: RecordWrite): ConfigEntryInput | null {
   try {
     return body && readConfigEntry(body);
   } catch {
@@ -26,7 +26,7 @@ export class StrictIngress {
   readonly #gateways: readonly string[];
   readonly #allowed: ReadonlySet<string>;
 
-  constructor(start: readonly Step[], goals: readonly Step[]) {
+  constructor(start: readonly RecordWrite[], goals: readonly RecordWrite[]) {
     const names = [...start, ...goals].filter(matters).map(({ name }) => name);
     this.#gateways = [...new Set(names)].filter((name) => name.startsWith(INGRESS));
     for (const step of start) this.note(step);
@@ -34,16 +34,16 @@ export class StrictIngress {
   }
 
   /** The step has been accepted. */
-  note(step: Step): void {
+  note(step: RecordWrite): void {
     if (this.#gateways.length > 0 && matters(step)) this.#entries.set(step.name, entryOf(step));
   }
 
   /** Why the step must wait, or undefined. */
-  objectionTo(step: Step): string | undefined {
+  objectionTo(step: RecordWrite): string | undefined {
     return matters(step) ? this.#breachesAfter([step]).find((breach) => !this.#allowed.has(breach)) : undefined;
   }
 
-  #breachesAfter(steps: readonly Step[]): string[] {
+  #breachesAfter(steps: readonly RecordWrite[]): string[] {
     if (this.#gateways.length === 0) return [];
     const changed = new Map(steps.filter(matters).map((step) => [step.name, entryOf(step)]));
     const entry = (name: string): ConfigEntryInput | null =>

@@ -7,27 +7,27 @@ import { isReleasedBy } from "./folder/release.ts";
 import { hidden } from "./kinds/kind.ts";
 import { nodesOfUrls } from "./kinds/urls.ts";
 import { type Entries, Ledger, namedBy, prefixOf } from "./ledger.ts";
-import { alone, type Federation, federationOf, isGlobal, throughPrimary } from "./ownership/datacenters.ts";
+import { alone, type SiblingDatacenters, federationOf, isGlobal, throughPrimary } from "./ownership/datacenters.ts";
 import { type Recognition, recognize } from "./ownership/identity.ts";
 import { ownShareOf } from "./ownership/node-parts.ts";
 import { Owners } from "./ownership/owners.ts";
 import { withAliases, withRenames } from "./ownership/renames.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
 import { KIND_APIS, readState, type State, type Tick } from "./state.ts";
-import { idOf, type Named, type Stack, type Waivers, type Wanted } from "./types.ts";
+import { idOf, type Named, type Stack, type Waivers, type WantedRecord } from "./types.ts";
 
 /** Which datacenter this is. Staging and production may have the same name, but not the same servers. */
-export interface Identity {
+export interface DatacenterIdentity {
   readonly datacenter: string;
   /** Their node IDs. Empty if the token may not see them. */
   readonly servers: readonly string[];
 }
 
 /** A datacenter, as far as it concerns one stack. */
-export interface Survey extends Identity {
+export interface StackSurvey extends DatacenterIdentity {
   /** It reaches global records in the primary datacenter. */
   readonly api: Transport;
-  readonly federation: Federation;
+  readonly federation: SiblingDatacenters;
   readonly ledger: Ledger;
   readonly owners: Owners;
   readonly recognition: Recognition;
@@ -44,7 +44,7 @@ export interface Survey extends Identity {
 }
 
 /** Asks the agent which datacenter it reaches. */
-export async function identifyDatacenter(api: Transport): Promise<Identity> {
+export async function identifyDatacenter(api: Transport): Promise<DatacenterIdentity> {
   const servers = (await api.read<{ ID: string; Datacenter: string }[] | null>("catalog/service/consul")).value ?? [];
   const datacenter =
     api.identity({}).datacenter ||
@@ -54,7 +54,7 @@ export async function identifyDatacenter(api: Transport): Promise<Identity> {
 }
 
 /** @throws CliError that names the right, if the token cannot see something. */
-export async function surveyOf(local: Transport, stack: Stack, waivers: Waivers, tick: Tick): Promise<Survey> {
+export async function surveyOf(local: Transport, stack: Stack, waivers: Waivers, tick: Tick): Promise<StackSurvey> {
   const { datacenter, servers } = await identifyDatacenter(local);
   const ledger = await Ledger.read(local);
   const entries = ledger.entriesOf(stack.name);
@@ -107,7 +107,7 @@ async function requireVisible(
   api: Transport,
   stack: string,
   named: readonly Named[],
-  wanted: ReadonlyMap<string, Wanted>,
+  wanted: ReadonlyMap<string, WantedRecord>,
   live: State,
 ): Promise<void> {
   const needs = named.flatMap((each) => {

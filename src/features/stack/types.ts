@@ -30,13 +30,13 @@ export const KINDS = [
 ] as const;
 
 /** One of `KINDS`. */
-export type Kind = (typeof KINDS)[number];
+export type RecordKindName = (typeof KINDS)[number];
 /** A record's content. Integers above 2^53 are bigints. */
-export type Body = Readonly<Record<string, unknown>>;
+export type RecordBody = Readonly<Record<string, unknown>>;
 
 /** What tells records apart. */
 export interface Named {
-  readonly kind: Kind;
+  readonly kind: RecordKindName;
   readonly name: string;
 }
 
@@ -47,7 +47,7 @@ export interface FilePlace {
 }
 
 /** A string in a body that comes from an environment variable. */
-export interface Secret {
+export interface SecretVariable {
   readonly path: readonly (string | number)[];
   readonly variable: string;
 }
@@ -55,16 +55,16 @@ export interface Secret {
 /** A record with its content. */
 export interface StackRecord extends Named {
   /** It has the values of its secrets. */
-  readonly body: Body;
+  readonly body: RecordBody;
   /** A key that is created once, and then left alone. */
   readonly isSeed?: boolean;
-  readonly secrets?: readonly Secret[];
+  readonly secrets?: readonly SecretVariable[];
   /** A link leads out of the folder to its file, so all of its body is secret. */
   readonly isOutside?: boolean;
 }
 
 /** A record of a folder. */
-export interface Wanted extends StackRecord {
+export interface WantedRecord extends StackRecord {
   readonly place: FilePlace;
 }
 
@@ -74,7 +74,7 @@ export interface FileProblem extends FilePlace {
 }
 
 /** What tells a folder from others of its name. */
-export interface Marks {
+export interface FolderMarks {
   readonly id?: string;
   /** For each git remote, `HOST/REPOSITORY//FOLDER`. */
   readonly locations: readonly string[];
@@ -92,8 +92,8 @@ export interface Stack {
   readonly name: string;
   /** "" for none. */
   readonly env: string;
-  readonly records: readonly Wanted[];
-  readonly marks?: Marks;
+  readonly records: readonly WantedRecord[];
+  readonly marks?: FolderMarks;
   readonly releases?: readonly Release[];
   readonly warnings?: readonly FileProblem[];
   /** Its variables were not read, and count as empty. It can be planned, but not applied. */
@@ -109,11 +109,11 @@ export interface Waivers {
 }
 
 /** What a plan does to one record. Both bodies are as a server reads them back. */
-export interface Change extends Named {
+export interface PlannedChange extends Named {
   /** `keep` writes nothing. The record is adopted as it is, or it leaves the stack but stays. */
   readonly action: "add" | "change" | "delete" | "keep";
-  readonly before: Body | null;
-  readonly after: Body | null;
+  readonly before: RecordBody | null;
+  readonly after: RecordBody | null;
   /** One of its values comes or came from the environment, or looks like a secret. Neither body may be shown. */
   readonly isSecret: boolean;
   /** Only `before` may not be shown. */
@@ -132,7 +132,7 @@ export interface StackPlan {
   readonly env: string;
   readonly datacenter: string;
   /** In the order of `KINDS`, and then by name. */
-  readonly changes: readonly Change[];
+  readonly changes: readonly PlannedChange[];
   /** The notes that belong to no single change. */
   readonly notes: string[];
   /** Why `apply` would stop, each with what to do. */
@@ -153,7 +153,7 @@ export const RESERVED_PREFIX = "proconsul/stacks/";
 export const idOf = ({ kind, name }: Named): string => `${kind} ${name}`;
 
 /** A binding rule has no name, so what it binds serves as one. */
-export function bindingRuleName({ AuthMethod, BindType, BindName, BindVars, Selector }: Body): string {
+export function bindingRuleName({ AuthMethod, BindType, BindName, BindVars, Selector }: RecordBody): string {
   const variable = (BindVars as { name?: string } | null | undefined)?.name;
   return `${AuthMethod}: ${BindType} ${BindName}${variable ? `(${variable})` : ""}${Selector ? ` if ${Selector}` : ""}`;
 }

@@ -7,8 +7,8 @@ import { carryOut } from "./order.ts";
 import { FolderError } from "./plan.ts";
 import { isRehearsed } from "./rehearsal.ts";
 import { problemLines } from "./report/index.ts";
-import { type Run, running } from "./run.ts";
-import { idOf, type FileProblem, type Wanted } from "./types.ts";
+import { type StackRun, running } from "./run.ts";
+import { idOf, type FileProblem, type WantedRecord } from "./types.ts";
 
 /** Returns the exit code, or null if `dir` is not such a folder. @throws CliError that lists every problem */
 export async function validateFolder(call: Invocation, dir: string): Promise<number | null> {
@@ -35,16 +35,16 @@ export async function validateFolder(call: Invocation, dir: string): Promise<num
   });
 }
 
-async function refusalsOf(records: readonly Wanted[], { startAgent, tick }: Run): Promise<FileProblem[]> {
+async function refusalsOf(records: readonly WantedRecord[], { startAgent, tick }: StackRun): Promise<FileProblem[]> {
   // Their secrets are not known here.
   const unknown = new Set(records.filter(({ secrets }) => secrets?.length).map(idOf));
-  const isKnown = (each: Wanted): boolean =>
+  const isKnown = (each: WantedRecord): boolean =>
     !unknown.has(idOf(each)) && !unknown.has(`auth-method ${each.body["AuthMethod"]}`);
   const agent = await startAgent("dc1");
   try {
     const steps = records.filter((each) => isRehearsed(each) && isKnown(each));
     const { refused } = await carryOut(agent.transport, new Map(), steps, tick);
-    const messageOf = (step: Wanted): string => (step.isOutside ? NOT_SHOWN : refused.get(step)!);
+    const messageOf = (step: WantedRecord): string => (step.isOutside ? NOT_SHOWN : refused.get(step)!);
     return steps.flatMap((step) => (refused.has(step) ? { ...step.place, message: messageOf(step) } : []));
   } finally {
     await agent.close();

@@ -9,9 +9,9 @@ import { parseJson, stringifyJson } from "../../util/json.ts";
 import { quote } from "../../util/quote.ts";
 import { readEntry } from "./kinds/config-entries.ts";
 import { isExpiring } from "./kinds/keys.ts";
-import type { Present, Step } from "./kinds/kind.ts";
+import type { Present, RecordWrite } from "./kinds/kind.ts";
 import { KIND_APIS, type State } from "./state.ts";
-import { type Body, idOf } from "./types.ts";
+import { type RecordBody, idOf } from "./types.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "a write removes it" }>;
 
@@ -22,16 +22,17 @@ const TRANSACTION_BYTES = 480 * 1024;
 const TOO_LARGE = 413;
 
 /** A step, and the record that it expects to find. */
-export type Write = readonly [step: Step, present: Present | undefined];
+export type ExpectedWrite = readonly [step: RecordWrite, present: Present | undefined];
 
 /** The record is not as it was read. */
-export class Conflict extends CliError {}
+export class WriteConflict extends CliError {}
 
-const sizeOf = ([{ name, body }]: Write): number => 2 * utf8(name).length + String(body?.["Value"] ?? "").length + 80;
+const sizeOf = ([{ name, body }]: ExpectedWrite): number =>
+  2 * utf8(name).length + String(body?.["Value"] ?? "").length + 80;
 
 /** Groups writes of keys into as few transactions as the default limits allow. */
-export function batchesOf(writes: readonly Write[]): Write[][] {
-  const batches: Write[][] = [];
+export function batchesOf(writes: readonly ExpectedWrite[]): ExpectedWrite[][] {
+  const batches: ExpectedWrite[][] = [];
   let bytes = Infinity;
   let operations = 0;
   for (const write of writes) {
@@ -51,28 +52,28 @@ export function batchesOf(writes: readonly Write[]): Write[][] {
 export class StepWriter {
   readonly #api: Transport;
   readonly #state: State;
-  readonly #guards: readonly Body[];
+  readonly #guards: readonly RecordBody[];
   /** Only a config entry can have several steps. */
   readonly #written = new Set<string>();
 
   /** @param guards operations that every transaction begins with. */
-  constructor(api: Transport, state: State, guards: readonly Body[] = []) {
+  constructor(api: Transport, state: State, guards: readonly RecordBody[] = []) {
     this.#api = api;
     this.#state = state;
     this.#guards = guards;
   }
 
-  async write(step: Step): Promise<void> {
+  async write(step: RecordWrite): Promise<void> {
     const id = idOf(step);
     const present = this.#written.has(id) ? await readEntry(this.#api, step.name) : this.#state.get(id);
     const kind = KIND_APIS[step.kind];
     if ("operations" in kind) return this.#transact(kind.operations(step, present));
-    if (!(await kind.write(this.#api, step, present))) throw new Conflict("it is not as it was read");
+    if (!(await kind.write(this.#api, step, present))) throw new WriteConflict("it is not as it was read");
     if (step.kind === "config") this.#written.add(id);
   }
 
   /** Writes one of `batchesOf`. A server with lower limits gets it in parts. */
-  async writeKeys(batch: readonly Write[]): Promise<void> {
+  async writeKeys(batch: readonly ExpectedWrite[]): Promise<void> {
     const kind = KIND_APIS.key;
     try {
       await this.#transact(batch.flatMap((write) => ("operations" in kind ? kind.operations(...write) : [])));
@@ -85,20 +86,20 @@ export class StepWriter {
   }
 
   /** In base64, a value may be too large for a transaction and still fit in a key. */
-  async #putLarge([{ name, body }, present]: Write): Promise<void> {
+  async #putLarge([{ name, body }, present]: ExpectedWrite): Promise<void> {
     const flags = body?.["Flags"] as Uint64 | undefined;
     const put = { method: "PUT", path: `kv/${segments(name)}`, body: decodeBase64(String(body?.["Value"])) } as const;
     const reply = await this.#api.ask({ ...put, query: { cas: present?.stored.ModifyIndex ?? 0, flags } });
-    if (reply.text.trim() !== "true") throw new Conflict(`the key ${quote(name)} is not as it was read`);
+    if (reply.text.trim() !== "true") throw new WriteConflict(`the key ${quote(name)} is not as it was read`);
     // Only a write without `cas` removes a deadline.
     if (isExpiring(present)) await this.#api.ask({ ...put, query: { flags } });
   }
 
-  async #transact(operations: readonly Body[]): Promise<void> {
+  async #transact(operations: readonly RecordBody[]): Promise<void> {
     const body = stringifyJson([...this.#guards, ...operations]);
     const { response, text: reply } = await this.#api.ask({ method: "PUT", path: "txn", body, outcomes: [409] });
     if (response.ok) return;
     const [first] = (parseJson(reply) as { Errors: { OpIndex: number; What: string }[] }).Errors;
-    throw new Conflict(first!.OpIndex < this.#guards.length ? "this run has lost its lock" : first!.What);
+    throw new WriteConflict(first!.OpIndex < this.#guards.length ? "this run has lost its lock" : first!.What);
   }
 }

@@ -8,16 +8,16 @@ import type { Context } from "../handler-context.ts";
 import { HttpError } from "../error-replies.ts";
 import type { Encoding } from "../json-encoding.ts";
 import { jsonReply, type Reply, textReply } from "../reply.ts";
-import { type Method, PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "../route-table.ts";
+import { type RouteMethod, PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "../route-table.ts";
 
 /** Builds a row from a line such as `GET policy/:policy`. The path is relative to /v1/acl. */
 export function aclRoute(
-  line: `${Method} ${string}`,
+  line: `${RouteMethod} ${string}`,
   summary: string,
   handle: RouteRow["handle"],
   params: readonly string[] = [],
 ): RouteRow {
-  const [method, path, tail] = line.split(/[ :]/) as [Method, string, string?];
+  const [method, path, tail] = line.split(/[ :]/) as [RouteMethod, string, string?];
   return {
     method,
     ...(tail === undefined ? { path: `/v1/acl/${path}` } : { path: `/v1/acl/${path}*`, tail }),

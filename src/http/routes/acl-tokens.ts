@@ -8,7 +8,7 @@ import {
   aclTokenUpdate,
   NO_SUCH_TOKEN,
 } from "../../endpoint/acl/token-writes-and-bootstrap.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
@@ -37,13 +37,15 @@ const CLONE = "/clone";
 const accessorOf = (c: Context): string => c.requireTail("Missing token AccessorID");
 
 /** A token in the API's format. */
-export const tokenShape = (token: AclToken): object => ({
+export const tokenShape = (token: StoredToken): object => ({
   ...token,
   ...(token.ExpirationTime !== undefined && { ExpirationTime: expiry(token.ExpirationTime) }),
   CreateTime: new Date(token.CreateTime).toISOString(),
 });
 
-const tokenList = jsonEncoding<AclToken[]>("tokens", (tokens, pretty) => stringifyJson(tokens.map(tokenShape), pretty));
+const tokenList = jsonEncoding<StoredToken[]>("tokens", (tokens, pretty) =>
+  stringifyJson(tokens.map(tokenShape), pretty),
+);
 
 async function bootstrap(c: Context): Promise<Reply> {
   const { BootstrapSecret: secret } = await c.optionalJson(bootstrapBody, "Request decoding failed");
@@ -90,7 +92,7 @@ function get(c: Context): Reply | Promise<Reply> {
 /** A token has a policy for each identity, so they are encoded in steps. Its other fields are encoded only once. */
 function expandedToken(c: Context): Encoding<TokenDetails | null> {
   const { acl, nodeName } = c.agent.config;
-  const shape = (token: AclToken): object => ({
+  const shape = (token: StoredToken): object => ({
     ...tokenShape(token),
     NamespaceDefaultPolicyIDs: null,
     NamespaceDefaultRoleIDs: null,

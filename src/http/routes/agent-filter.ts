@@ -1,5 +1,5 @@
 // `?filter=` for the agent's local maps. They are not replicated state, so an error is a plain 500, as in Consul.
-import type { AgentAction, Keyed } from "../../agent/actions/action.ts";
+import type { AgentAction, KeyedListing } from "../../agent/actions/action.ts";
 import type { FieldSet } from "../../filter/field-types.ts";
 import { compileFilter } from "../../filter/filter.ts";
 import { andThen } from "../../util/and-then.ts";
@@ -19,7 +19,7 @@ const plainReplies = new WeakMap<object, Reply>();
 /** Replies with the rows that match the request's filter, as an object by ID. */
 export function filteredMap<T extends object>(
   c: Context,
-  list: AgentAction<null, Keyed<T>>,
+  list: AgentAction<null, KeyedListing<T>>,
   fields: FieldSet,
 ): Reply | Promise<Reply> {
   return andThen(c.act(list, null), (keyed) => {

@@ -9,7 +9,7 @@ import {
   localServiceList,
   localServiceRegister,
 } from "../../agent/actions/services.ts";
-import { healthStatusCode, type ServiceHealth, worstHealth } from "../../agent/local/local-api-replies.ts";
+import { healthStatusCode, type LocalServiceHealth, worstHealth } from "../../agent/local/local-api-replies.ts";
 import { decodeServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { nodeServiceFields } from "../../filter/record-fields.ts";
 import { READ_NOW } from "../../rpc/request.ts";
@@ -131,7 +131,7 @@ async function healthById(c: Context): Promise<Reply> {
 }
 
 /** Its status code tells the health too. */
-export const instanceHealthReply = (c: Context, found: ServiceHealth): Reply =>
+export const instanceHealthReply = (c: Context, found: LocalServiceHealth): Reply =>
   health(c, healthStatusCode(found.AggregatedStatus), found.AggregatedStatus, found);
 
 async function healthByName(c: Context): Promise<Reply> {

@@ -1,6 +1,6 @@
 // /v1/operator/replication and /v1/operator/primary, which Consul does not have. The first is modelled on
 // /v1/acl/replication: https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication.
-import { newestPrimary, type PrimaryPlan, type SeenDatacenter } from "../../agent/actions/primary-move.ts";
+import { newestPrimary, type PrimaryPlan, type PlannedDatacenter } from "../../agent/actions/primary-move.ts";
 import {
   primaryFollow,
   primaryFollowPreview,
@@ -92,7 +92,7 @@ const planShape = ({
   Impossible: impossible,
 });
 
-const seenShape = ({ name, status, error }: SeenDatacenter): unknown => ({
+const seenShape = ({ name, status, error }: PlannedDatacenter): unknown => ({
   Datacenter: name,
   Reachable: status !== null,
   Error: error,

@@ -5,11 +5,11 @@ import { checkOverlap, checkTxnLength } from "../../endpoint/txn-permissions-and
 import { txnApply, txnFaults, txnIsRead, txnRead } from "../../endpoint/txn.ts";
 import type {
   TxnCatalogVerb,
-  TxnError,
+  StoreTxnError,
   TxnKVVerb,
-  TxnOperation,
-  TxnOutcome,
-  TxnResult,
+  StoreTxnOperation,
+  StoreTxnOutcome,
+  StoreTxnResult,
 } from "../../state/commands/txn.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
@@ -87,8 +87,8 @@ type OperationBody = Decoded<typeof operationBody>;
 const writes = ({ Verb }: { Verb: string }): boolean => Verb === "set" || Verb === "cas";
 
 /** Validates the services that the transaction writes. */
-function catalogFaults(operations: readonly OperationBody[]): TxnError[] {
-  const faults: TxnError[] = [];
+function catalogFaults(operations: readonly OperationBody[]): StoreTxnError[] {
+  const faults: StoreTxnError[] = [];
   for (const [OpIndex, { Service }] of operations.entries()) {
     const What =
       Service !== null && writes(Service) ? serviceFault(Service.Service, Service.Node, storedServiceFault) : null;
@@ -106,7 +106,7 @@ export function checkValueSize(key: string, { length }: Uint8Array, bytesMax: nu
     );
 }
 
-function operationOf(operation: OperationBody, valueBytesMax: number): TxnOperation {
+function operationOf(operation: OperationBody, valueBytesMax: number): StoreTxnOperation {
   const { KV, Node, Service, Check } = operation;
   if ([KV, Node, Service, Check].filter((part) => part !== null).length > 1)
     throw new OperationalError(
@@ -175,7 +175,7 @@ interface ReadMeta {
 const UNREAD: ReadMeta = { Index: 0, KnownLeader: false, LastContact: 0 };
 
 /** As in Consul, a read-only transaction returns its read metadata in both the headers and the body. */
-function readReply(c: Context, outcome: TxnOutcome, meta: ReadMeta, isFiltered = false): Reply | Promise<Reply> {
+function readReply(c: Context, outcome: StoreTxnOutcome, meta: ReadMeta, isFiltered = false): Reply | Promise<Reply> {
   const headers = ["X-Consul-Knownleader", String(meta.KnownLeader), "X-Consul-Lastcontact", String(meta.LastContact)];
   const more = { ...meta, ConsistencyLevel: "", NotModified: false, Backend: 0, ResultsFilteredByACLs: isFiltered };
   return outcomeReply(c, outcome, more, headers);
@@ -184,11 +184,11 @@ function readReply(c: Context, outcome: TxnOutcome, meta: ReadMeta, isFiltered =
 /** @param more the read metadata. Only a transaction that may write has none. */
 function outcomeReply(
   c: Context,
-  outcome: TxnOutcome,
+  outcome: StoreTxnOutcome,
   more?: object,
   headers: readonly string[] = [],
 ): Reply | Promise<Reply> {
-  const encode = ({ Results, Errors }: TxnOutcome): Reply => {
+  const encode = ({ Results, Errors }: StoreTxnOutcome): Reply => {
     const text = stringifyWithoutBytes({ Results: Results?.map(resultShape) ?? null, Errors, ...more }, c.pretty);
     if (Errors === null) return jsonReply(text, headers);
     return reply(409, ["Content-Type", "application/json; charset=utf-8", ...headers], text);
@@ -197,7 +197,7 @@ function outcomeReply(
 }
 
 /** A result in the API's format, where empty tags and values are null. It holds no byte arrays. */
-function resultShape(result: TxnResult): object {
+function resultShape(result: StoreTxnResult): object {
   if ("Service" in result)
     return { Service: { ...nodeServiceShape(result.Service), Tags: listed(result.Service.Tags) } };
   if ("Check" in result) return { Check: { ...result.Check, ServiceTags: listed(result.Check.ServiceTags) } };

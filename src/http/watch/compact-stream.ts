@@ -2,7 +2,7 @@
 // nothing changes, their number grows with the number of watches.
 import type { Timer, Timers } from "../../host/timers.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { type Feed, type FeedMessage, message } from "./feed.ts";
+import { type WatchFeed, type FeedMessage, message } from "./feed.ts";
 import { PROGRESS_MS } from "./querier.ts";
 
 /** So many watches start in one turn of the event loop, and the next ones wait for their first messages. */
@@ -23,7 +23,7 @@ export interface Mark {
 }
 
 /** Why a watch cannot go on. */
-export interface Refusal {
+export interface WatchRefusal {
   readonly status: number;
   readonly reason: string;
   /** As `fullCodeOf` gives it. */
@@ -33,24 +33,24 @@ export interface Refusal {
 }
 
 /** One watch of a compact stream. */
-export interface Member {
+export interface CompactWatch {
   readonly name: string;
   /** Starts the watch, and returns its first message. */
-  start(since: string): Promise<FeedMessage | Refusal>;
+  start(since: string): Promise<FeedMessage | WatchRefusal>;
   /** Returns its next message. It rejects only for a bug. */
-  next(): Promise<FeedMessage | Refusal>;
+  next(): Promise<FeedMessage | WatchRefusal>;
   stop(): void;
 }
 
 interface Running extends Mark {
-  readonly member: Member;
+  readonly member: CompactWatch;
   isStarting: boolean;
   answeredMs: number;
   lastContactMs: number;
 }
 
 /** True if asking again would not help. */
-const isLasting = ({ status, isOwnFault = false }: Refusal): boolean =>
+const isLasting = ({ status, isOwnFault = false }: WatchRefusal): boolean =>
   isOwnFault || (status < 500 && status !== 429) || status === 501;
 
 /** Runs the watches of one stream. It starts them when it is first read. */
@@ -60,7 +60,7 @@ export class CompactStream {
   readonly #timers: Timers;
   readonly #watches: Running[];
   readonly #closed: () => void;
-  readonly #unsent: { watch: Running; own: FeedMessage | Refusal }[] = [];
+  readonly #unsent: { watch: Running; own: FeedMessage | WatchRefusal }[] = [];
   /** The watches that have had no answer since their start, or since the last `progress`. */
   readonly #unheard = new Set<Running>();
   #unstarted: Running[] | null = null;
@@ -71,7 +71,7 @@ export class CompactStream {
   #bug: { error: unknown } | null = null;
   #isClosed = false;
 
-  constructor(timers: Timers, members: readonly Member[], ids: readonly string[], closed: () => void) {
+  constructor(timers: Timers, members: readonly CompactWatch[], ids: readonly string[], closed: () => void) {
     this.#timers = timers;
     this.#closed = closed;
     this.#watches = members.map((member, at) => ({
@@ -135,7 +135,7 @@ export class CompactStream {
   }
 
   /** The messages, one by one. */
-  async *feed(): Feed {
+  async *feed(): WatchFeed {
     try {
       while (await this.ready()) for (let next; (next = this.take()) !== undefined;) yield next;
     } finally {
@@ -185,7 +185,7 @@ export class CompactStream {
     else this.#startAfter(0);
   }
 
-  #await(watch: Running, next: Promise<FeedMessage | Refusal>): void {
+  #await(watch: Running, next: Promise<FeedMessage | WatchRefusal>): void {
     next
       .then((own) => this.#arrived(watch, own))
       .catch((error: unknown) => {
@@ -194,7 +194,7 @@ export class CompactStream {
       });
   }
 
-  #arrived(watch: Running, own: FeedMessage | Refusal): void {
+  #arrived(watch: Running, own: FeedMessage | WatchRefusal): void {
     if (this.#isClosed) return;
     watch.answeredMs = this.#timers.now;
     if ("event" in own && own.event === "progress" && toldAfter(watch, own) === watch.told) this.#goOn(watch, own);

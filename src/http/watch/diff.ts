@@ -4,7 +4,7 @@ import { deleteRow, putRow } from "./feed.ts";
 import { CHARS_A_ROW } from "./rows.ts";
 
 /** An item of a list. */
-export interface Row {
+export interface WatchRow {
   readonly key: string;
   /** The digest and the length of its JSON. */
   readonly digest: number;
@@ -21,7 +21,7 @@ export const UNSEEN: Digests = new Map();
 const CHANGES_CHARS_MAX = 8 * 1024 * 1024;
 
 /** A row with a digest of 53 bits. It need not resist attacks: a writer could hide only a change of their own. */
-export function rowOf(key: string, text: string): Row {
+export function rowOf(key: string, text: string): WatchRow {
   let high = 1;
   let low = 2;
   for (let at = 0; at < text.length; at++) {
@@ -33,7 +33,7 @@ export function rowOf(key: string, text: string): Row {
 }
 
 /** The changes from one answer to the next, which may arrive in pages. */
-export class Difference {
+export class AnswerDifference {
   readonly after: Map<string, number> = new Map();
   /** The rows of the message. Null if they are too many. */
   rows: string[] | null = null;
@@ -49,7 +49,7 @@ export class Difference {
   }
 
   /** Takes more rows of the newer answer. */
-  *add(rows: Iterable<Row>): Work<void> {
+  *add(rows: Iterable<WatchRow>): Work<void> {
     for (const { key, digest, chars, json } of rows) {
       this.after.set(key, digest);
       // Two items can have one key, and then the last one counts.
@@ -61,7 +61,7 @@ export class Difference {
   }
 
   /** Takes its last rows. */
-  *end(last: Iterable<Row>): Work<this> {
+  *end(last: Iterable<WatchRow>): Work<this> {
     yield* this.add(last);
     const deletes: string[] = [];
     for (const key of this.#before.keys()) {

@@ -20,7 +20,7 @@ export interface FeedMessage {
 }
 
 /** The messages of a watch. Closing the generator ends the watch. */
-export type Feed = AsyncGenerator<FeedMessage, void, undefined>;
+export type WatchFeed = AsyncGenerator<FeedMessage, void, undefined>;
 
 /** A reader's position: an index, and the identity of the store history that it belongs to. */
 export interface FeedPosition {
@@ -39,7 +39,7 @@ export interface FeedStep {
 }
 
 /** The full state. Its rows are made as they are sent. */
-export interface FeedState {
+export interface WatchFeedState {
   readonly place: FeedPosition;
   readonly batches: AsyncIterable<readonly string[]>;
   /** More fields for its messages, as JSON with a leading comma. */
@@ -47,11 +47,11 @@ export interface FeedState {
 }
 
 /** The data source of a watch. */
-export interface Followed {
+export interface WatchedData {
   /** Time since the answering server last heard from the leader, or 0 if it is the leader. */
   readonly lastContactMs: number;
   /** Reads the full state. */
-  state(signal: AbortSignal): Promise<FeedState>;
+  state(signal: AbortSignal): Promise<WatchFeedState>;
   /** Returns the changes since `place`, without waiting for new ones. */
   resume(place: FeedPosition, signal: AbortSignal): Promise<FeedStep>;
   /** Waits until something changes after `place`, or until a progress message is due. */
@@ -74,22 +74,22 @@ export const PART_CHARS: number = 256 * 1024;
  * @throws OperationalError if the first read fails. Later failures produce an `end` message, unless `throwsAll`.
  */
 export async function* changeFeed(
-  followed: Followed,
+  followed: WatchedData,
   since: FeedPosition | null,
   signal: AbortSignal,
   throwsAll = false,
-): Feed {
+): WatchFeed {
   let place = since;
   let isFirst = true;
   const asked = <T>(promise: Promise<T>): Promise<T> => unlessAborted(promise, signal);
   // A waiting generator keeps its old variables. With one for each round, an idle watch keeps no values.
-  async function* round(): Feed {
+  async function* round(): WatchFeed {
     const step: FeedStep | null =
       place && (await asked(isFirst ? followed.resume(place, signal) : followed.next(place, signal)));
     if (step?.rows === null)
       yield message("compacted", "", `"Reason":"the changes since ${place!.index} are no longer available"`);
     if (step === null || step.rows === null) {
-      const state: FeedState = await asked(followed.state(signal));
+      const state: WatchFeedState = await asked(followed.state(signal));
       ({ place } = state);
       for await (const part of stateParts(state, contactOf(followed))) {
         isFirst = false;
@@ -118,8 +118,8 @@ export async function* changeFeed(
  * Reads a feed's first message now, and returns the whole feed. A generator would keep that message, which can be a
  * large state, for as long as the watch lives.
  */
-export async function withFirstRead(feed: Feed, ended: () => void): Promise<Feed> {
-  async function read(): ReturnType<Feed["next"]> {
+export async function withFirstRead(feed: WatchFeed, ended: () => void): Promise<WatchFeed> {
+  async function read(): ReturnType<WatchFeed["next"]> {
     let next: IteratorResult<FeedMessage, void> | undefined;
     try {
       return (next = await feed.next());
@@ -135,16 +135,16 @@ export async function withFirstRead(feed: Feed, ended: () => void): Promise<Feed
       return feed.return().finally(ended);
     },
     throw: (error: unknown) => feed.throw(error).finally(ended),
-    [Symbol.asyncIterator]: (): Feed => whole,
-  } as Feed;
+    [Symbol.asyncIterator]: (): WatchFeed => whole,
+  } as WatchFeed;
   return whole;
 }
 
-function contactOf({ lastContactMs }: Followed): string {
+function contactOf({ lastContactMs }: WatchedData): string {
   return Math.round(lastContactMs) === 0 ? "" : `,"LastContact":${Math.round(lastContactMs)}`;
 }
 
-async function* stateParts({ place, batches, fields = "" }: FeedState, contact: string): Feed {
+async function* stateParts({ place, batches, fields = "" }: WatchFeedState, contact: string): WatchFeed {
   let rows = [] as string[];
   let chars = 0;
   let count = 0;

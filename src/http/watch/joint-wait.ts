@@ -7,7 +7,7 @@ import { callerGone, onAbort, type QueryRequest } from "../../rpc/request.ts";
 import type { KVSince, SinceArgs } from "../../state/reads/kv-changes-since.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { HandlerAgent } from "../handler-context.ts";
-import { Room } from "./room.ts";
+import { CapacityGate } from "./room.ts";
 
 /** So few watches wait alone, which saves a round trip for each change. */
 const ALONE_MAX = 8;
@@ -31,7 +31,7 @@ interface Entry extends SinceArgs {
 export class JointWait {
   readonly #agent: HandlerAgent;
   readonly #entries = new Map<object, Entry>();
-  readonly #reads = new Room(READS_MAX);
+  readonly #reads = new CapacityGate(READS_MAX);
   #timer: Timer | null = null;
   #query: AbortController | undefined;
   /** How many watches were in the last query, if that was refused. */

@@ -10,10 +10,10 @@ import { statusOf } from "../error-replies.ts";
 import type { Context } from "../handler-context.ts";
 import { emptyReply, type Reply } from "../reply.ts";
 import type { HttpRequest } from "../request.ts";
-import type { Member, Refusal } from "./compact-stream.ts";
-import { changeFeed, type Feed, type FeedMessage, type Followed, parsePlace } from "./feed.ts";
+import type { CompactWatch, WatchRefusal } from "./compact-stream.ts";
+import { changeFeed, type WatchFeed, type FeedMessage, type WatchedData, parsePlace } from "./feed.ts";
 import type { JointWait } from "./joint-wait.ts";
-import { type Room, withRoom } from "./room.ts";
+import { type CapacityGate, withRoom } from "./room.ts";
 
 /** What the watches of one stream share. */
 export interface Membership {
@@ -22,7 +22,7 @@ export interface Membership {
   readonly headers: ReadonlyMap<string, string | null>;
   readonly route: Context["target"];
   readonly joint: JointWait;
-  readonly room: Room;
+  readonly room: CapacityGate;
   /** The command that gives a new store its ID, which all watches ask for at once. */
   identifying?: Promise<unknown>;
   /** The canonical target of the watch with this name. @throws OperationalError */
@@ -30,15 +30,15 @@ export interface Membership {
 }
 
 /** A watch, and the request that starts it. */
-export class MemberRequest implements Member, HttpRequest {
+export class MemberRequest implements CompactWatch, HttpRequest {
   readonly method: string = "GET";
   readonly name: string;
   readonly target: string = "";
-  readonly #invalid: Refusal | undefined;
+  readonly #invalid: WatchRefusal | undefined;
   readonly #shared: Membership;
   readonly #over = new AbortController();
   #since = "";
-  #feed: Feed | undefined;
+  #feed: WatchFeed | undefined;
   #first: FeedMessage | undefined;
 
   constructor(name: string, shared: Membership) {
@@ -67,7 +67,7 @@ export class MemberRequest implements Member, HttpRequest {
     return onAbort(this.#over.signal)(gone);
   }
 
-  async start(since: string): Promise<FeedMessage | Refusal> {
+  async start(since: string): Promise<FeedMessage | WatchRefusal> {
     this.#since = since;
     if (this.#invalid !== undefined) return this.#invalid;
     const { status, headers, body } = await this.#shared.api.handle(this);
@@ -80,7 +80,7 @@ export class MemberRequest implements Member, HttpRequest {
   }
 
   /** The watch's route calls this instead of replying with a stream. @throws OperationalError */
-  async serve(c: Context, follow: (c: Context) => Followed): Promise<Reply> {
+  async serve(c: Context, follow: (c: Context) => WatchedData): Promise<Reply> {
     const place = this.#since === "" ? null : parsePlace(this.#since);
     c.target = this;
     this.#feed = changeFeed(follow(c), place, this.#over.signal, true);
@@ -114,7 +114,7 @@ export class MemberRequest implements Member, HttpRequest {
     return shared.identifying as Promise<R>;
   }
 
-  next(): Promise<FeedMessage | Refusal> {
+  next(): Promise<FeedMessage | WatchRefusal> {
     return this.#feed!.next().then(({ value }) => value ?? STOPPED, refusalOf);
   }
 
@@ -128,9 +128,9 @@ export class MemberRequest implements Member, HttpRequest {
   }
 }
 
-const STOPPED: Refusal = { status: 503, reason: "the watch has ended" };
+const STOPPED: WatchRefusal = { status: 503, reason: "the watch has ended" };
 
-function refusalOf(error: unknown): Refusal {
+function refusalOf(error: unknown): WatchRefusal {
   if (!(error instanceof OperationalError)) throw error;
   return {
     status: statusOf(error),

@@ -2,7 +2,7 @@
 // watch, and its ID holds the positions of all watches. For a slow reader, at most one message per watch is buffered.
 import { fullCodeOf, OperationalError } from "../../types/error.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { type Feed, type FeedMessage, message, parsePlace, type FeedPosition, placeText } from "./feed.ts";
+import { type WatchFeed, type FeedMessage, message, parsePlace, type FeedPosition, placeText } from "./feed.ts";
 import { statusOf } from "../error-replies.ts";
 
 /** The placeholder in an ID for a watch that has no position yet. */
@@ -11,7 +11,7 @@ const NO_PLACE = "-";
 /** One watch of a merged stream. */
 export interface NamedWatch {
   readonly name: string;
-  open(since: FeedPosition | null, signal: AbortSignal): Feed;
+  open(since: FeedPosition | null, signal: AbortSignal): WatchFeed;
 }
 
 /**
@@ -19,15 +19,15 @@ export interface NamedWatch {
  * @param signal must be aborted when the feed has ended.
  * @throws OperationalError for an invalid ID, or for a temporary failure before the first message.
  */
-export async function* mergedFeed(watches: readonly NamedWatch[], since: string, signal: AbortSignal): Feed {
+export async function* mergedFeed(watches: readonly NamedWatch[], since: string, signal: AbortSignal): WatchFeed {
   const places = placesOf(since, watches.length);
   const ids = places.map((place) => (place === null ? NO_PLACE : placeText(place)));
   const feeds = watches.map((watch, at) => watch.open(places[at] ?? null, signal));
   // `Promise.race` would leave a callback on each quiet watch for every message of a busy one.
-  const ready: { at: number; next: ReturnType<Feed["next"]> }[] = [];
+  const ready: { at: number; next: ReturnType<WatchFeed["next"]> }[] = [];
   let wake: (() => void) | undefined;
   const pull = (at: number): void => {
-    const next = (feeds[at] as Feed).next();
+    const next = (feeds[at] as WatchFeed).next();
     const settled = (): void => {
       ready.push({ at, next });
       wake?.();

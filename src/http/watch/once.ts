@@ -1,5 +1,5 @@
 // /v1/watch?once: brings each watch up to date in an ordinary reply. Any HTTP client can get that compressed.
-import type { Feed } from "./feed.ts";
+import type { WatchFeed } from "./feed.ts";
 import { eventText } from "./sse.ts";
 import { type Reply, textReply } from "../reply.ts";
 
@@ -8,7 +8,7 @@ const CHARS_MAX = 16 * 1024 * 1024;
 const HEAD = /^"Of":("(?:[^"\\]|\\.)*"),([^[]*)/;
 
 /** Collects the messages of a merged feed until each of its watches has caught up or failed. */
-export async function caughtUp(feed: Feed, watches: number): Promise<Reply> {
+export async function caughtUp(feed: WatchFeed, watches: number): Promise<Reply> {
   const done = new Set<string>();
   let text = "";
   for await (const message of feed) {

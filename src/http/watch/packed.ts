@@ -9,9 +9,9 @@ import type { Context } from "../handler-context.ts";
 type Chunk = Uint8Array<ArrayBuffer>;
 
 /** Turns text of the stream into the bytes to send. */
-export type Encode = (text: string) => Chunk | Promise<Chunk>;
+export type StreamEncoder = (text: string) => Chunk | Promise<Chunk>;
 
-const asText: Encode = (text) => utf8(text) as Chunk;
+const asText: StreamEncoder = (text) => utf8(text) as Chunk;
 
 /** A frame is a zero byte, which no message has, then its length in eight hexadecimal digits, and then the gzip. */
 export async function frameOf(piece: string | Uint8Array, gzip: Platform["gzip"] = gzipWhole): Promise<Chunk> {
@@ -24,7 +24,7 @@ export async function frameOf(piece: string | Uint8Array, gzip: Platform["gzip"]
 }
 
 /** Sends large texts as frames. The readers of one change ask at the same time, so they share the work. */
-export function asFrames(gzip: Platform["gzip"]): Encode {
+export function asFrames(gzip: Platform["gzip"]): StreamEncoder {
   const packing = new Map<string, Promise<Chunk>>();
   return (text) => {
     if (text.length < GZIP_BYTES_MIN) return asText(text);
@@ -34,11 +34,11 @@ export function asFrames(gzip: Platform["gzip"]): Encode {
   };
 }
 
-const encoders = new WeakMap<object, Encode>();
+const encoders = new WeakMap<object, StreamEncoder>();
 
 /** How a request wants its stream. A reader in the same process has no use for frames, and accepts no gzip. */
-export function encodingFor({ agent: { platform }, query, request }: Context): Encode {
+export function encodingFor({ agent: { platform }, query, request }: Context): StreamEncoder {
   if (!query.has("gzip") || !acceptsGzip(request)) return asText;
   if (!encoders.has(platform)) encoders.set(platform, asFrames(platform.gzip));
-  return encoders.get(platform) as Encode;
+  return encoders.get(platform) as StreamEncoder;
 }

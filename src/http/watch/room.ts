@@ -56,7 +56,7 @@ const tooMany = (who: string, max: number): OperationalError =>
   new OperationalError("rate-limited", `${who} may have at most ${max} watches: watch a prefix instead of its keys`);
 
 /** Lets holders in, in order, while their amounts together are within a limit. One alone may have any amount. */
-export class Room {
+export class CapacityGate {
   readonly #max: number;
   readonly #held = new Map<object, number>();
   readonly #waiting = new Map<object, { amount: number; enter(): void }>();
@@ -99,14 +99,15 @@ export class Room {
 }
 
 /** The room, in bytes, for the answers that one stream's reader has not taken yet. */
-export const answerRoom = ({ timers }: HandlerAgent): Room => new Room(timers.memory === undefined ? 4 * MIB : MIB / 2);
+export const answerRoom = ({ timers }: HandlerAgent): CapacityGate =>
+  new CapacityGate(timers.memory === undefined ? 4 * MIB : MIB / 2);
 
 /**
  * Passes an answer on if there is room for it. Otherwise it is dropped, and read again when there is. The watch must
  * leave the room before its next query.
  */
 export function withRoom<A, R>(
-  room: Room,
+  room: CapacityGate,
   watch: object,
   request: QueryRequest<A, R>,
   answer: Answer<R>,

@@ -1,7 +1,7 @@
 // Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
 import { OperationalError } from "../../types/error.ts";
-import { changeFeed, type Feed, type Followed, parsePlace, withFirstRead } from "./feed.ts";
+import { changeFeed, type WatchFeed, type WatchedData, parsePlace, withFirstRead } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
 import { encodingFor } from "./packed.ts";
 import { eventStream } from "./sse.ts";
@@ -30,13 +30,13 @@ const REFUSED: readonly (readonly [string, string])[] = [
 ];
 
 /** A route below /v1/watch/. Its stream can also be one of several in `/v1/watch?of=`. */
-export interface Watch extends Omit<RouteRow, "method" | "handle"> {
+export interface WatchRoute extends Omit<RouteRow, "method" | "handle"> {
   /** @throws OperationalError for invalid parameters. */
-  follow(c: Context): Followed;
+  follow(c: Context): WatchedData;
 }
 
 /** Features add theirs. */
-export const coreWatches: readonly Watch[] = [
+export const coreWatches: readonly WatchRoute[] = [
   {
     path: "/v1/watch/kv/*",
     tail: "key",
@@ -79,7 +79,7 @@ export const coreWatches: readonly Watch[] = [
 ];
 
 /** A route for each watch, and the route that merges them. */
-export const watchRoutes = (watches: readonly Watch[]): RouteRow[] => [
+export const watchRoutes = (watches: readonly WatchRoute[]): RouteRow[] => [
   ...watches.map(({ follow, ...row }): RouteRow => ({
     ...row,
     method: "GET",
@@ -109,10 +109,10 @@ function checkParams(query: QueryString): void {
   for (const [name, why] of REFUSED) if (query.has(name)) throw invalid(`${name}: ${why}`);
 }
 
-const watchAt = (path: string, watches: readonly Watch[]): Watch | undefined =>
+const watchAt = (path: string, watches: readonly WatchRoute[]): WatchRoute | undefined =>
   watches.find((each) => (each.tail === undefined ? path === each.path : path.startsWith(each.path.slice(0, -1))));
 
-function watchesOf(c: Context, watches: readonly Watch[]): NamedWatch[] {
+function watchesOf(c: Context, watches: readonly WatchRoute[]): NamedWatch[] {
   const names = c.query.all("of");
   if (names.length === 0 || names.length > WATCHES_MAX || new Set(names).size < names.length)
     throw invalid(`of: name 1 to ${WATCHES_MAX} different watches, such as ?of=health/state/any&of=kv/config/`);
@@ -120,7 +120,7 @@ function watchesOf(c: Context, watches: readonly Watch[]): NamedWatch[] {
 }
 
 /** @param name the part after /v1/watch/ in the URL that would request this watch on its own. */
-function namedWatch(c: Context, name: string, watches: readonly Watch[]): NamedWatch {
+function namedWatch(c: Context, name: string, watches: readonly WatchRoute[]): NamedWatch {
   const [encoded = ""] = name.split("?", 1);
   const own = new QueryString(name.slice(encoded.length + 1));
   const path = WATCH_PATH + decodeTail(encoded);
@@ -141,7 +141,7 @@ const BLOCKED_SOURCE = { lastContactMs: 0, state: refuse, resume: refuse, next: 
 /** Waits for the first message before replying, so that an early failure becomes an ordinary HTTP error. */
 async function streamed(
   c: Context,
-  open: (since: string, signal: AbortSignal) => Feed,
+  open: (since: string, signal: AbortSignal) => WatchFeed,
   isOnce = false,
 ): Promise<Reply> {
   const { query, request } = c;

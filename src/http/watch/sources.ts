@@ -12,21 +12,21 @@ import { OperationalError } from "../../types/error.ts";
 import type { Node } from "../../types/records.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { SharedWork, type Work } from "../../util/interruptible-work.ts";
-import { deleteRow, type FeedStep, type Followed, type FeedPosition, putRow } from "./feed.ts";
+import { deleteRow, type FeedStep, type WatchedData, type FeedPosition, putRow } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
 import { healthArgs } from "../routes/health.ts";
 import { checkKey, entryJson } from "../routes/kv.ts";
 import { requireRoom } from "../large-value.ts";
 import { merging, narrowingOf } from "../filter-params.ts";
 import { instancesSeenFrom, nodesSeenFrom } from "../wan-addresses.ts";
-import { Difference, type Digests, type Row, rowOf, UNSEEN } from "./diff.ts";
+import { AnswerDifference, type Digests, type WatchRow, rowOf, UNSEEN } from "./diff.ts";
 import { continues, ensureHistoryId, Querier } from "./querier.ts";
 import { batches, CHARS_A_ROW, textsOf, worked } from "./rows.ts";
 
 const IN_PAGES = { takesRest: true };
 
 /** A key, or the keys below a prefix. */
-export function keysOf(c: Context): Followed {
+export function keysOf(c: Context): WatchedData {
   const recurse = c.query.has("recurse");
   const key = recurse ? c.tail : c.requireTail("Missing key name");
   if (!recurse) checkKey(c, key);
@@ -74,21 +74,21 @@ const changeRow = ({ Key, Index, Entry }: KVChange): string =>
 interface SharedList {
   digests?: Digests;
   /** By the older answer. */
-  readonly differences: WeakMap<Digests, SharedWork<Difference>>;
+  readonly differences: WeakMap<Digests, SharedWork<AnswerDifference>>;
 }
 
 /** Each watcher writes a message of its own, which counts as work too. */
-function* delivered(work: SharedWork<Difference>): Work<Difference> {
+function* delivered(work: SharedWork<AnswerDifference>): Work<AnswerDifference> {
   const difference = yield* work.join();
   yield difference.chars / CHARS_A_ROW;
   return difference;
 }
 
-type RowsOf<T> = (items: Iterable<T>) => Iterable<Row>;
+type RowsOf<T> = (items: Iterable<T>) => Iterable<WatchRow>;
 
 /** Makes the row of each item only when it is needed. */
 export const eachRow = <T>(keyAndText: (item: T) => readonly [string, string]): RowsOf<T> =>
-  function* rows(items: Iterable<T>): Generator<Row> {
+  function* rows(items: Iterable<T>): Generator<WatchRow> {
     for (const item of items) yield rowOf(...keyAndText(item));
   };
 
@@ -100,9 +100,9 @@ export function followList<A, R>(
   c: Context,
   endpoint: QueryEndpoint<A, R>,
   args: A,
-  rowsOf: (value: R) => Iterable<Row>,
+  rowsOf: (value: R) => Iterable<WatchRow>,
   shape = "rows",
-): Followed {
+): WatchedData {
   const querier = new Querier(c);
   let sent = UNSEEN;
   const sharedOf = ({ shared: { encodings } }: Answer<R>): SharedList => {
@@ -110,7 +110,7 @@ export function followList<A, R>(
     if (!encodings.has(form)) encodings.set(form, { differences: new WeakMap() });
     return encodings.get(form) as SharedList;
   };
-  const rowsOfPage = (page: readonly unknown[]): Iterable<Row> => rowsOf(page as R);
+  const rowsOfPage = (page: readonly unknown[]): Iterable<WatchRow> => rowsOf(page as R);
   /** In the usual shape, each item of the value is encoded at once. */
   const requireRoomForItems = ({
     shared: {
@@ -127,7 +127,7 @@ export function followList<A, R>(
     let work = shared.differences.get(before);
     if (work === undefined) {
       requireRoomForItems(answer);
-      const difference = new Difference(before, answer.index);
+      const difference = new AnswerDifference(before, answer.index);
       let rows = rowsOf(value);
       // A shared answer has no rest. It must not wait here, or each watcher would start a comparison of its own.
       if (rest !== undefined)
@@ -143,7 +143,7 @@ export function followList<A, R>(
     const { value, rest } = answer.shared.read;
     const shared = sharedOf(answer);
     const digests = new Map<string, number>();
-    const put = ({ key, digest, json }: Row): string => {
+    const put = ({ key, digest, json }: WatchRow): string => {
       if (shared.digests === undefined) digests.set(key, digest);
       return putRow(key, answer.index, json());
     };
@@ -209,7 +209,7 @@ export function followList<A, R>(
 }
 
 /** The instances of a service. */
-export function instancesOf(c: Context): Followed {
+export function instancesOf(c: Context): WatchedData {
   const args = healthArgs(c, false);
   return followList(
     c,
@@ -223,7 +223,7 @@ export function instancesOf(c: Context): Followed {
 }
 
 /** The nodes. */
-export const nodesOf = (c: Context): Followed =>
+export const nodesOf = (c: Context): WatchedData =>
   followList(
     c,
     catalogNodes,
@@ -235,7 +235,7 @@ export const nodesOf = (c: Context): Followed =>
   );
 
 /** The names of services, with their tags. */
-export const servicesOf = (c: Context): Followed =>
+export const servicesOf = (c: Context): WatchedData =>
   followList(
     c,
     catalogServices,
@@ -253,11 +253,11 @@ export const checkRows: RowsOf<{ Node: string; CheckID: string }> = keyedBy(
 );
 
 /** The checks in a state. */
-export const checksOf = (c: Context): Followed =>
+export const checksOf = (c: Context): WatchedData =>
   followList(c, healthState, { of: c.requireTail("Missing check state").toLowerCase(), ...narrowingOf(c) }, checkRows);
 
 /** The sessions. */
-export const sessionsOf = (c: Context): Followed =>
+export const sessionsOf = (c: Context): WatchedData =>
   followList(
     c,
     sessionList,

@@ -1,6 +1,6 @@
 // A watch as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
-import type { Feed, FeedEvent, FeedMessage } from "./feed.ts";
-import type { Encode } from "./packed.ts";
+import type { WatchFeed, FeedEvent, FeedMessage } from "./feed.ts";
+import type { StreamEncoder } from "./packed.ts";
 import { endlessReply, type Reply } from "../reply.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -20,7 +20,7 @@ const HEADERS: readonly string[] = [
 const STOPPING = '{"Event":"end","ID":"","Reason":"the agent is stopping","Code":"shutting-down"}';
 
 /** The feed behind each stream body, for `feedOf`. */
-const feeds = new WeakMap<object, Feed>();
+const feeds = new WeakMap<object, WatchFeed>();
 
 /** One message in wire format. */
 export const eventText = ({ event, id, text }: Omit<FeedMessage, "body">): string =>
@@ -33,7 +33,7 @@ export function eventOf(message: string): string {
 }
 
 /** Streams a feed as a reply. A message is pulled only after the client has read the previous one. */
-export function eventStream(feed: Feed, encode: Encode, gone: () => void): Reply {
+export function eventStream(feed: WatchFeed, encode: StreamEncoder, gone: () => void): Reply {
   const body = new ReadableStream<Chunk>(
     {
       async pull(controller) {
@@ -54,6 +54,6 @@ export function eventStream(feed: Feed, encode: Encode, gone: () => void): Reply
 }
 
 /** The feed behind a watch reply, for use over another transport. The caller must not also read the body. */
-export function feedOf({ body }: Reply): Feed | null {
+export function feedOf({ body }: Reply): WatchFeed | null {
   return body instanceof ReadableStream ? (feeds.get(body) ?? null) : null;
 }

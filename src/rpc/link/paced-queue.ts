@@ -1,6 +1,6 @@
 // The large messages that wait for one connection. They leave in pieces, as the window allows. Small messages do not
 // queue here, so they wait behind one window at most.
-import { type Carried, SendWindow } from "./send-window.ts";
+import { type OnBytesCarried, SendWindow } from "./send-window.ts";
 
 /** A message up to this size is never cut, and waits only if its order matters. */
 export const SMALL_BYTES_MAX: number = 8 * 1024;
@@ -81,7 +81,7 @@ export class PacedQueue<T> {
   }
 
   /** Records that the receiver has read up to this mark. */
-  echoed(now: number, mark: number, carried?: Carried): void {
+  echoed(now: number, mark: number, carried?: OnBytesCarried): void {
     this.#window.echoed(now, mark, carried);
   }
 }

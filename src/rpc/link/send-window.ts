@@ -52,7 +52,7 @@ interface Mark {
 }
 
 /** Hears of bytes that have crossed the link in this time. */
-export type Carried = (bytes: number, tookMs: number) => void;
+export type OnBytesCarried = (bytes: number, tookMs: number) => void;
 
 /** One direction of one connection. Times are monotonic milliseconds. */
 export class SendWindow {
@@ -120,7 +120,7 @@ export class SendWindow {
   }
 
   /** Records that the receiver has read up to this mark. One that is old, or was never sent, is ignored. */
-  echoed(now: number, mark: number, carried?: Carried): void {
+  echoed(now: number, mark: number, carried?: OnBytesCarried): void {
     if (mark <= this.#echoed || mark > this.lastMark) return;
     const marks = this.#marks.splice(0, mark - this.#echoed);
     const bytes = marks.reduce((sum, each) => sum + each.bytes, 0);

@@ -10,7 +10,7 @@ import type { Author, Command, CommandResult } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
-import type { Federation } from "../federation/primary-and-replicators.ts";
+import type { ServerFederation } from "../federation/primary-and-replicators.ts";
 import type { ServerOptions } from "../server-options.ts";
 
 const RESET_FILE = "acl-bootstrap-reset";
@@ -18,7 +18,7 @@ const RESET_FILE = "acl-bootstrap-reset";
 interface AclRequestsHost extends Pick<ServerOptions, "acl" | "platform" | "remote"> {
   readonly server: Pick<LocalServer, "leading" | "reads" | "requests"> & {
     readonly state: StateStore;
-    readonly federation: Federation;
+    readonly federation: ServerFederation;
     readonly writes: { readonly proposeForClient: AclView["propose"] };
   };
 }

@@ -1,5 +1,5 @@
 // The leader's ACL work: it creates the built-in records and the initial management token, and deletes expired tokens.
-import type { AclPolicy, AclToken } from "../../types/acl.ts";
+import type { AclPolicy, StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anonymousToken, builtinPolicies } from "../../acl/builtin-records.ts";
 import { ANONYMOUS_SECRET_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
@@ -33,7 +33,7 @@ interface AclDutiesHost extends Pick<ServerOptions, "acl" | "platform" | "timers
 /** Runs while this server leads with ACLs on. */
 export class AclDuties implements ServerPart {
   /** More tokens that must exist before a new leader answers requests. */
-  firstTokens: readonly Unindexed<AclToken>[] = [];
+  firstTokens: readonly Unindexed<StoredToken>[] = [];
   /** The policies of those tokens. */
   firstPolicies: readonly Unindexed<AclPolicy>[] = [];
   /** The initial management token is created only with the built-in records, so that a deletion is for good. */
@@ -158,7 +158,7 @@ export class AclDuties implements ServerPart {
     return hash !== "" && server.state.initialToken(hash) === null ? hash : "";
   }
 
-  get #missingToken(): Unindexed<AclToken> | undefined {
+  get #missingToken(): Unindexed<StoredToken> | undefined {
     if (this.#isBootstrapped) return undefined;
     return this.firstTokens.find(({ SecretID }) => this.#host.server.state.aclTokenBySecret(SecretID).value === null);
   }

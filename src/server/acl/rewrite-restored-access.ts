@@ -24,7 +24,7 @@ import type { SnapshotRecord } from "../../state/snapshot.ts";
 import { StateHash } from "../../state/state-hash.ts";
 import type { StateStore } from "../../state/store.ts";
 import { wholeOf } from "../../state/topic.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { AccessReport } from "../../types/restore-access.ts";
 import { type Chunks, slicesOf } from "../../util/chunks.ts";
@@ -140,7 +140,7 @@ export class AccessRewrite {
     if (!this.#host.leading || this.#host.raft.term !== this.#term) throw interrupted();
   }
 
-  #passes({ AccessorID, SecretID }: AclToken): boolean {
+  #passes({ AccessorID, SecretID }: StoredToken): boolean {
     const passed = this.#passed;
     if (passed === null || AccessorID === ANONYMOUS_ACCESSOR_ID) return false;
     const { state } = this.#host;

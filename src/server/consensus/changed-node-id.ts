@@ -1,7 +1,7 @@
 // Handles a server whose node id is missing from its own log, because the `node-id` file was deleted or regenerated
 // while the data was kept. Raft only elects servers that are in the configuration, so this one would wait forever.
 import type { Raft } from "../../raft/raft.ts";
-import type { Server } from "../../raft/types.ts";
+import type { GroupServer } from "../../raft/types.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 
 type Log = Pick<Raft, "configuration" | "lastIndex">;
@@ -14,7 +14,7 @@ const isUnlisted = ({ configuration: { servers }, lastIndex }: Log, id: string):
  * Returns this server's former identity if the group has exactly one server, at this server's address. No other server
  * can have that address, so it is safe to continue under the new id. Otherwise returns null.
  */
-export function formerSelf(log: Log, id: string, address: string): Server | null {
+export function formerSelf(log: Log, id: string, address: string): GroupServer | null {
   const [only, ...others] = log.configuration.servers;
   return isUnlisted(log, id) && others.length === 0 && only?.address === address ? only : null;
 }

@@ -6,7 +6,7 @@ import type { OperationalError } from "../../types/error.ts";
 import type { RaftMetrics } from "./raft-metrics.ts";
 
 /** A pending proposal. It is either passed to `apply` with its entry, or failed. */
-export interface Proposal {
+export interface PendingProposal {
   readonly data: Uint8Array;
   failed(error: OperationalError): void;
 }
@@ -18,7 +18,7 @@ export interface ConsensusHost {
   /** A witness has none. */
   readonly metrics?: RaftMetrics;
   /** Applies a committed entry. `proposal` is set if this server proposed it and is still waiting. */
-  apply(entry: Entry, proposal: Proposal | null): void;
+  apply(entry: Entry, proposal: PendingProposal | null): void;
   roleChanged(role: Role, term: number, leader: string | null): void;
   configurationChanged(configuration: Configuration): void;
   /** Sends a message to another server. Delivery is not guaranteed. */

@@ -10,7 +10,7 @@ import type {
   ConfigurationChange,
   Entry,
   Message,
-  Outgoing,
+  OutgoingMessage,
   RaftEffect,
   RaftInput,
   RaftLimits,
@@ -22,7 +22,7 @@ import { noLeader } from "../../rpc/errors.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { assert, unreachable } from "../../util/assert.ts";
 import { InFlight } from "../../util/in-flight.ts";
-import type { ConsensusHost, Proposal } from "./consensus-host.ts";
+import type { ConsensusHost, PendingProposal } from "./consensus-host.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { LogCompactor } from "./log-compactor.ts";
 import { MessageReply } from "./message-reply.ts";
@@ -42,8 +42,8 @@ export class Consensus {
   readonly #log: LogStore;
   readonly #machine: Raft;
   readonly #driver: MachineHost<RaftInput, RaftEffect>;
-  readonly #waiting = new InFlight<number, Proposal>();
-  readonly #accepted = new InFlight<number, { proposal: Proposal; term: number }>();
+  readonly #waiting = new InFlight<number, PendingProposal>();
+  readonly #accepted = new InFlight<number, { proposal: PendingProposal; term: number }>();
   readonly #reads = new Map<number, { ready(index: number): void; failed(error: OperationalError): void }>();
   /** Confirmed reads whose index is not applied yet, oldest first. */
   readonly #earlyReads: { refs: readonly number[]; index: number }[] = [];
@@ -178,7 +178,7 @@ export class Consensus {
   }
 
   /** May settle the proposal synchronously, if the log is in memory and this is the only voter. */
-  propose(proposal: Proposal): void {
+  propose(proposal: PendingProposal): void {
     const ref = this.#await(proposal);
     if (ref !== 0) this.#commits.add(ref, proposal.data);
   }
@@ -189,13 +189,13 @@ export class Consensus {
   }
 
   /** Proposes a membership change. `apply` receives its entry with `proposal`, whose `data` is ignored. */
-  change(change: ConfigurationChange, proposal: Proposal): void {
+  change(change: ConfigurationChange, proposal: PendingProposal): void {
     const ref = this.#await(proposal);
     if (ref !== 0) this.#driver.dispatch({ type: "change", ref, change });
   }
 
   /** Registers a proposal and returns its ref. If the machine has stopped, fails it and returns 0. */
-  #await(proposal: Proposal): number {
+  #await(proposal: PendingProposal): number {
     if (this.#driver.stopped) {
       proposal.failed(shuttingDown());
       return 0;
@@ -350,7 +350,7 @@ export class Consensus {
     else this.#host.send(to, message);
   }
 
-  #sendAll(messages: readonly Outgoing[]): void {
+  #sendAll(messages: readonly OutgoingMessage[]): void {
     if (this.#driver.stopped) return;
     for (const { to, message } of messages) this.#send(to, message);
   }

@@ -1,10 +1,10 @@
 // A command that has been proposed and is waiting for its result.
 import type { OperationalError } from "../../types/error.ts";
 import type { Sample } from "../../util/metric-instruments.ts";
-import type { Proposal } from "./consensus-host.ts";
+import type { PendingProposal } from "./consensus-host.ts";
 
 /** A proposal with result `R`. It keeps the command `C`, so that the proposing server need not decode it. */
-export class PendingWrite<C, R> implements Proposal {
+export class PendingWrite<C, R> implements PendingProposal {
   readonly data: Uint8Array;
   /** Null for a membership change. */
   readonly command: C | null;

@@ -1,5 +1,5 @@
 // Errors for proposals that were not committed, or whose outcome is unknown.
-import type { RejectReason } from "../../raft/types.ts";
+import type { RaftRejectReason } from "../../raft/types.ts";
 import type { Refusal } from "../../state/commands/descriptor.ts";
 import type { CommandResult, CommandValue } from "../../state/command.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
@@ -11,7 +11,7 @@ export const shuttingDown = (): OperationalError => new OperationalError("shutti
 export const outcomeUnknown = (): OperationalError =>
   new OperationalError("outcome-unknown", "leadership lost while committing log");
 
-const REJECTIONS: Record<RejectReason, [ErrorCode, string]> = {
+const REJECTIONS: Record<RaftRejectReason, [ErrorCode, string]> = {
   "not-leader": ["not-leader", "node is not the leader"],
   transferring: ["not-leader", "leadership transfer in progress"],
   "config-pending": ["refused", "a configuration change is already under way"],
@@ -25,7 +25,7 @@ const REJECTIONS: Record<RejectReason, [ErrorCode, string]> = {
   ],
 };
 /** The proposal was rejected and definitely not applied. */
-export const rejection = (reason: RejectReason): OperationalError => new OperationalError(...REJECTIONS[reason]);
+export const rejection = (reason: RaftRejectReason): OperationalError => new OperationalError(...REJECTIONS[reason]);
 
 /** The proposal was withdrawn, and no server has it. */
 export const diskFull = (): OperationalError => rejection("disk-full");

@@ -5,8 +5,8 @@ import type { LinkStatus } from "../../endpoint/federation-view.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import type { Kind } from "../../replicator/replicated-kind.ts";
-import { type Question, QUESTION_WAIT_MS, type QuestionAnswer } from "../../replicator/remote-queries.ts";
+import type { ReplicatedKind } from "../../replicator/replicated-kind.ts";
+import { type RemoteQuery, QUESTION_WAIT_MS, type QuestionAnswer } from "../../replicator/remote-queries.ts";
 import { Replicator, type ReplicatorEffect, type ReplicatorInput } from "../../replicator/replicator.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, type Origin } from "../../rpc/request.ts";
@@ -18,14 +18,14 @@ import type { Random } from "../../util/random.ts";
 import { messageOf } from "../../util/error-reason.ts";
 
 /** Sends requests to other datacenters. */
-export type Remote = Pick<Route, "query" | "command" | "topology">;
+export type RemoteSender = Pick<Route, "query" | "command" | "topology">;
 
 /** Dependencies shared by all links of a server. */
 export interface LinkHost {
   readonly platform: Pick<Platform, "now" | "wall" | "tables">;
   readonly timers: Timers;
   readonly random: Random;
-  remote(): Remote;
+  remote(): RemoteSender;
   /** @param to by default the primary */
   replicationToken(to?: string): TokenSecret;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
@@ -38,12 +38,12 @@ export interface StoringHost extends LinkHost {
 }
 
 /** The options that say when a link polls. */
-export type Pace = Pick<LinkOptions<never>, "rests" | "caughtUp">;
+export type PollingOptions = Pick<LinkOptions<never>, "rests" | "caughtUp">;
 
 /** The settings of one link. */
 export interface LinkOptions<B> {
   readonly name: Pick<LinkStatus, "kind" | "source" | "prefix" | "toPrefix" | "mode">;
-  readonly kind: Kind<Question, QuestionAnswer, B>;
+  readonly kind: ReplicatedKind<RemoteQuery, QuestionAnswer, B>;
   /**
    * True if either datacenter sleeps when idle. Such a link "rests": it polls only on `hurry()`. If `caughtUp` is
    * given, it stores the time at which the link last caught up.
@@ -58,7 +58,7 @@ export interface LinkOptions<B> {
 }
 
 /** The interface common to all kinds of link. */
-export interface Link {
+export interface FederationLink {
   readonly name: LinkOptions<never>["name"];
   readonly status: LinkStatus;
   readonly behindMs: number;
@@ -75,11 +75,11 @@ const TIMINGS = { retryMinMs: 500, retryMaxMs: 15_000, paceMs: 50 };
 const LIST_KEPT_MS = 3_600_000;
 
 /** Replicates one kind of data from one datacenter. */
-export class DatacenterLink<B> implements Link {
+export class DatacenterLink<B> implements FederationLink {
   readonly #host: LinkHost;
   readonly #options: LinkOptions<B>;
-  readonly #replicator: Replicator<Question, QuestionAnswer, B>;
-  readonly #machine: MachineHost<ReplicatorInput<QuestionAnswer>, ReplicatorEffect<Question, B>>;
+  readonly #replicator: Replicator<RemoteQuery, QuestionAnswer, B>;
+  readonly #machine: MachineHost<ReplicatorInput<QuestionAnswer>, ReplicatorEffect<RemoteQuery, B>>;
   /** The baseline for `behindMs` until the link first catches up. */
   readonly #startedAt: number;
   /** The last answer that was a whole list. Each expired wait compares it with the store again. */
@@ -117,7 +117,7 @@ export class DatacenterLink<B> implements Link {
     return kind === "kv" ? { kind, source, prefix, toPrefix } : { kind, source };
   }
 
-  #perform(effect: ReplicatorEffect<Question, B>): void {
+  #perform(effect: ReplicatorEffect<RemoteQuery, B>): void {
     if (effect.type === "tell") {
       const { level, message, reason, failures } = effect;
       this.#host.log(level, message, { ...this.#fields, failures, ...(reason === "" ? {} : { reason }) });
@@ -141,7 +141,7 @@ export class DatacenterLink<B> implements Link {
     );
   }
 
-  async #ask(question: Question): Promise<QuestionAnswer> {
+  async #ask(question: RemoteQuery): Promise<QuestionAnswer> {
     await this.#options.prepare?.(this.isFailing);
     const { platform } = this.#host;
     const isHeld = !this.rests;
@@ -220,7 +220,7 @@ export const replicationOrigin = (host: LinkHost, datacenter: string): Origin =>
  */
 export async function askSource<A, R>(
   host: LinkHost,
-  { datacenter, endpoint, args }: Omit<Question<A, R>, "index">,
+  { datacenter, endpoint, args }: Omit<RemoteQuery<A, R>, "index">,
   options: QueryOptions,
 ): Promise<QuestionAnswer<R> & { readonly isUnchanged: boolean }> {
   const {

@@ -6,7 +6,7 @@ import { type AclPage, type AclRange, aclRowKey, type GlobalAclRow } from "../..
 import { haveOneOrigin } from "../../state/before-format-4.ts";
 import { sameRecord } from "../../state/deep-equal.ts";
 import { configKey } from "../../state/row-key.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import type { JoinPreview, LostRecord } from "../../types/join-preview.ts";
 import { askSource, type StoringHost } from "./datacenter-link.ts";
 
@@ -43,7 +43,7 @@ export async function lossOfJoin(
   const isCommon = (row: GlobalAclRow): boolean => {
     const id = aclRowKey(row);
     // Only the anonymous token tells. Other records may be left from a join that was undone.
-    if (withTokens) return id === ANONYMOUS_ACCESSOR_ID && haveOneOrigin(anonymous, row as AclToken);
+    if (withTokens) return id === ANONYMOUS_ACCESSOR_ID && haveOneOrigin(anonymous, row as StoredToken);
     return !isBuiltIn(row) && (state.aclPolicy(id).value ?? state.aclRole(id).value) !== null;
   };
   const kept = new Set<string>();

@@ -5,10 +5,21 @@ import { newRequest } from "../../rpc/request.ts";
 import type { KVReplicated } from "../../state/commands/kv-replication-apply.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { KVRule } from "../../types/records.ts";
-import { DatacenterLink, type Link, type Pace, replicationOrigin, type StoringHost } from "./datacenter-link.ts";
+import {
+  DatacenterLink,
+  type FederationLink,
+  type PollingOptions,
+  replicationOrigin,
+  type StoringHost,
+} from "./datacenter-link.ts";
 
 /** Starts the link. */
-export function kvLink(host: StoringHost, rule: KVRule, pace: Pace, mayOverwrite: () => boolean): Link {
+export function kvLink(
+  host: StoringHost,
+  rule: KVRule,
+  pace: PollingOptions,
+  mayOverwrite: () => boolean,
+): FederationLink {
   const { datacenter, server } = host;
   const { rests } = pace;
   const kind = new KVKind({ datacenter, rests, mayOverwrite, state: () => server.state }, rule);

@@ -26,9 +26,9 @@ import { aclLinkOptions, copyAcls } from "./acl-link.ts";
 import {
   askSource,
   DatacenterLink,
-  type Link,
+  type FederationLink,
   type LinkHost,
-  type Pace,
+  type PollingOptions,
   replicationOrigin,
 } from "./datacenter-link.ts";
 import { JoinGuard } from "./join-guard.ts";
@@ -45,7 +45,7 @@ export const REST_MS: number = 5 * 60_000;
 const MISSED_TOKEN_MS = 10_000;
 const NEXT = "next";
 
-/** What `Federation` needs from the server. */
+/** What `ServerFederation` needs from the server. */
 export interface FederationHost extends LinkHost {
   readonly datacenter: string;
   /** The configured `primary_datacenter`. */
@@ -62,14 +62,14 @@ export interface FederationHost extends LinkHost {
 }
 
 /** One server's view of the other datacenters, and its replicators while it is leader. */
-export class Federation implements FederationView {
+export class ServerFederation implements FederationView {
   /** Set by a feature. Finds a replication token in the store, for a secondary that has none configured. */
   storedToken: (to: string) => string = () => "";
   /** Set on an invited Worker. A second cluster that has tried to connect lately. */
   refusedCluster: () => RefusedCluster | null = () => null;
   readonly joinGuard: JoinGuard;
   readonly #host: FederationHost;
-  readonly #links = new Map<string, Link>();
+  readonly #links = new Map<string, FederationLink>();
   #kvReplication: readonly KVRuleSetting[];
   /** Whether the configured rules need to be compared with the stored ones, and whether that is in progress. */
   #isRulesDue = false;
@@ -169,7 +169,7 @@ export class Federation implements FederationView {
     for (const link of this.#links.values()) if (link.rests && link.name.source === source) link.hurry(true);
   }
 
-  get links(): Iterable<Link> {
+  get links(): Iterable<FederationLink> {
     return this.#links.values();
   }
 
@@ -331,7 +331,7 @@ export class Federation implements FederationView {
   }
 
   /** The polling options of a link, which depend on whether it rests. */
-  #pace(source: string, name: string): Pace {
+  #pace(source: string, name: string): PollingOptions {
     const times = this.#times;
     const rests = this.#rests(source);
     if (times === null || !rests) return { rests };
@@ -342,8 +342,8 @@ export class Federation implements FederationView {
     return this.#host.remote().topology.sleeps?.(source) === true;
   }
 
-  #wanted(): Map<string, () => Link> {
-    const wanted = new Map<string, () => Link>();
+  #wanted(): Map<string, () => FederationLink> {
+    const wanted = new Map<string, () => FederationLink>();
     const host = this.#host;
     const { datacenter } = host;
     const { primary } = this;

@@ -1,6 +1,6 @@
 // The operator's view of the Raft group: its servers, their health and membership changes.
 import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
-import type { ConfigurationChange, Server as RaftServer } from "../../raft/types.ts";
+import type { ConfigurationChange, GroupServer as RaftServer } from "../../raft/types.ts";
 import { isVoter, isWitness } from "../../raft/configuration.ts";
 import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
 import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
@@ -10,7 +10,7 @@ import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { membershipSettings, healthThresholds } from "./autopilot-settings.ts";
 import { nextChange } from "./autopilot.ts";
-import { Recovery, type RecoveryHost } from "./quorum-recovery.ts";
+import { QuorumRecovery, type RecoveryHost } from "./quorum-recovery.ts";
 import { StateCheck } from "../consensus/state-hash-check.ts";
 
 /** Tells a server, in one byte, whether the leader has found that it lost log entries. */
@@ -32,7 +32,7 @@ export interface GroupHost
 export class RaftMembers implements ServerGroup, ServerPart {
   readonly #host: GroupHost;
   readonly #autopilot: HealthMonitor;
-  readonly recovery: Recovery;
+  readonly recovery: QuorumRecovery;
   readonly stateCheck: StateCheck;
   /** An autopilot change is in progress. */
   #caring = false;
@@ -61,7 +61,7 @@ export class RaftMembers implements ServerGroup, ServerPart {
     });
     const withState = (): readonly RaftServer[] => this.servers.filter(({ witness }) => witness !== true);
     this.stateCheck = new StateCheck({ ...host, servers: withState, isReadReplica: (id) => this.isReadReplica(id) });
-    this.recovery = new Recovery({
+    this.recovery = new QuorumRecovery({
       ...host,
       address: host.ownAddress,
       nameOf: (id) => this.nameOf(id),

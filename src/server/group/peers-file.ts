@@ -1,7 +1,7 @@
 // `raft/peers.json`, in which an operator lists the group's servers after the quorum is lost
 // (https://developer.hashicorp.com/consul/tutorials/operate-consul/recovery-outage). It is read at startup and deleted
 // after recovery. An invalid file aborts startup and changes nothing.
-import type { Server } from "../../raft/types.ts";
+import type { GroupServer } from "../../raft/types.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
 import { parseJson } from "../../util/json.ts";
@@ -35,7 +35,7 @@ fails and nothing is changed.
 `;
 
 /** Returns the servers in the file, sorted by id. @throws OperationalError `invalid-request` if the file is invalid. */
-export function parsePeers(bytes: Uint8Array, ownId: string): readonly Server[] {
+export function parsePeers(bytes: Uint8Array, ownId: string): readonly GroupServer[] {
   const faulty = (why: string): OperationalError =>
     new OperationalError(
       "invalid-request",
@@ -48,7 +48,7 @@ export function parsePeers(bytes: Uint8Array, ownId: string): readonly Server[] 
     throw faulty(`it is not valid JSON: ${(error as Error).message}`);
   }
   if (!Array.isArray(value)) throw faulty("it is not a list");
-  const peers = (value as unknown[]).map((entry, at): Server => {
+  const peers = (value as unknown[]).map((entry, at): GroupServer => {
     if (typeof entry === "string")
       throw faulty(
         `it uses Consul's legacy format, a list of addresses; replace ${JSON.stringify(entry)} with the object { "id": "<its node id>", "address": ${JSON.stringify(entry)} }`,

@@ -6,7 +6,7 @@ import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { ConfigurationChange, Server } from "../../raft/types.ts";
+import type { ConfigurationChange, GroupServer } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
@@ -34,9 +34,9 @@ interface Record {
   droppedAt: string;
   droppedBy: string;
   /** Dropped servers, whose calls are refused. */
-  dropped: readonly Server[];
+  dropped: readonly GroupServer[];
   /** Survivors that still have to be added back. */
-  readmit: readonly Server[];
+  readmit: readonly GroupServer[];
   /** Where this server's log ended when it took over. */
   end?: Pick<RecoveryStatus, "lastIndex" | "lastTerm">;
 }
@@ -46,13 +46,19 @@ const NOTHING: Record = { droppedAt: "", droppedBy: "", dropped: [], readmit: []
 type Order =
   | { type: "status" }
   /** Become the only server and leader, then add `followers` back. */
-  | { type: "lead"; lastIndex: number; term: number; followers: readonly Server[]; dropped: readonly Server[] }
+  | {
+      type: "lead";
+      lastIndex: number;
+      term: number;
+      followers: readonly GroupServer[];
+      dropped: readonly GroupServer[];
+    }
   /** Refuse calls from the dropped servers. */
-  | { type: "follow"; dropped: readonly Server[] }
+  | { type: "follow"; dropped: readonly GroupServer[] }
   /** The receiver was dropped. */
   | { type: "dropped"; at: string };
 
-/** What `Recovery` needs from the server. */
+/** What `QuorumRecovery` needs from the server. */
 export interface RecoveryHost extends Pick<ServerOptions, "others" | "whyLeaderless"> {
   readonly platform: Pick<Platform, "blobs" | "raftFiles" | "now" | "wall" | "alarmAt">;
   readonly timers: Timers;
@@ -70,7 +76,7 @@ export interface RecoveryHost extends Pick<ServerOptions, "others" | "whyLeaderl
 }
 
 /** This server's part in a quorum recovery. */
-export class Recovery {
+export class QuorumRecovery {
   readonly #host: RecoveryHost;
   readonly #told = new Map<string, number>();
   /** Dropped servers that have been notified. */
@@ -79,7 +85,7 @@ export class Recovery {
   readonly #guarded = new Set<string>();
   #record: Record = NOTHING;
   /** The servers in peers.json, until recovery is complete. */
-  #peers: readonly Server[] | null = null;
+  #peers: readonly GroupServer[] | null = null;
   #timer: Timer | null = null;
   #busy = false;
   #stopped = false;
@@ -334,7 +340,7 @@ export class Recovery {
    * The only voter in peers.json leads without asking the non-voters. A read replica among them may have applied
    * entries that this log lacks, and cannot take them back. @throws OperationalError if it does not answer.
    */
-  async #dropIfAhead(server: Server): Promise<boolean> {
+  async #dropIfAhead(server: GroupServer): Promise<boolean> {
     const { end } = this.#record;
     if (server.voter || end === undefined) return false;
     const { id, address } = server;
@@ -369,7 +375,7 @@ export class Recovery {
 
   // peers.json
 
-  async #byPeersFile(peers: readonly Server[]): Promise<void> {
+  async #byPeersFile(peers: readonly GroupServer[]): Promise<void> {
     const { id, server: self, log } = this.#host;
     const { raft, leading } = self;
     const isDone = raft.configuration.servers.every((server) =>
@@ -401,7 +407,7 @@ export class Recovery {
     await this.#leadBy(peers, Math.max(raft.term, ...ready.map(({ term }) => term)));
   }
 
-  async #leadBy(peers: readonly Server[], term: number): Promise<void> {
+  async #leadBy(peers: readonly GroupServer[], term: number): Promise<void> {
     const { id } = this.#host;
     const { raft } = this.#host.server;
     const followers = peers.filter((peer) => peer.id !== id);
@@ -461,9 +467,9 @@ export class Recovery {
   }
 }
 
-const plain = ({ id, address, voter }: Server): Server => ({ id, address, voter });
+const plain = ({ id, address, voter }: GroupServer): GroupServer => ({ id, address, voter });
 
-function merged(a: readonly Server[], b: readonly Server[]): readonly Server[] {
+function merged(a: readonly GroupServer[], b: readonly GroupServer[]): readonly GroupServer[] {
   return [...a.filter(({ id }) => !b.some((server) => server.id === id)), ...b];
 }
 

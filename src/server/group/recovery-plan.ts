@@ -1,6 +1,6 @@
 // A pure function that plans a quorum recovery from the survivors' status. The server with the newest log by Raft's
 // election rule (last term, then length) becomes leader, because it has every committed entry that any survivor has.
-import type { Server } from "../../raft/types.ts";
+import type { GroupServer } from "../../raft/types.ts";
 
 /** The status that a server reports. */
 export interface RecoveryStatus {
@@ -15,13 +15,13 @@ export interface RecoveryStatus {
   lastTerm: number;
   /** The highest index that it knows to be committed, even if it does not hold it. */
   knownCommit: number;
-  servers: readonly Server[];
+  servers: readonly GroupServer[];
   /** Its pending peers.json, parsed, or null if it has none. */
-  peers: readonly Server[] | null;
+  peers: readonly GroupServer[] | null;
 }
 
 /** A server from the configuration, with its status if it replied. */
-export interface PlannedServer extends Server {
+export interface PlannedServer extends GroupServer {
   readonly status: RecoveryStatus | null;
 }
 

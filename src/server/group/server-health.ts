@@ -6,7 +6,7 @@
 import type { GroupHealth, ServerHealth } from "../../endpoint/server-group.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { ProgressStatus, Server } from "../../raft/types.ts";
+import type { ProgressStatus, GroupServer } from "../../raft/types.ts";
 import { DISK_HANGS, LOST_ENTRIES } from "../../types/health-reasons.ts";
 import type { UserMap } from "../../types/records.ts";
 import { userMap } from "../../util/user-map.ts";
@@ -176,7 +176,7 @@ export class HealthMonitor {
   }
 
   #lookAt(
-    { id, address, voter, witness: marked }: Server,
+    { id, address, voter, witness: marked }: GroupServer,
     peer: ProgressStatus | undefined,
     before: ServerHealth | undefined,
   ): ServerHealth {

@@ -1,7 +1,7 @@
 // The leader puts the coordinates of a large fleet into few log entries. Alone, each would cost a write to every
 // server's disk, and wake all who watch coordinates. They are hints, and an agent sends a lost one again.
 import type { Timer, Timers } from "../../host/timers.ts";
-import type { Source } from "../../rpc/request.ts";
+import type { RequestSource } from "../../rpc/request.ts";
 import { checkCommand } from "../../state/commands/form.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
@@ -35,7 +35,7 @@ export class CoordinateBatches {
    * True if the command will be written later. That is only done with what an agent sends about itself, so a client
    * still reads its own write. @throws OperationalError if the command is malformed.
    */
-  takes(command: Command & { type: "coordinate.update" }, source: Source | undefined): boolean {
+  takes(command: Command & { type: "coordinate.update" }, source: RequestSource | undefined): boolean {
     const { timers, server } = this.#host;
     const [update] = command.updates;
     if (update === undefined || command.updates.length > 1 || update.Segment !== "") return false;

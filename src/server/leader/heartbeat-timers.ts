@@ -3,7 +3,7 @@ import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Command } from "../../state/command.ts";
-import type { TxnOperation } from "../../state/commands/txn.ts";
+import type { StoreTxnOperation } from "../../state/commands/txn.ts";
 import { keyOf } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import { isHeartbeat } from "../../state/tables/checks.ts";
@@ -117,11 +117,11 @@ function msOf(value: unknown): number {
 }
 
 /** The operations compare the check's index, so that they undo no write that is ahead of them in the log. */
-function expiry(state: StateStore, stored: HealthCheck): TxnOperation[] {
+function expiry(state: StateStore, stored: HealthCheck): StoreTxnOperation[] {
   const { CreateIndex: _created, ModifyIndex: index, ...check } = stored;
   if (check.Status !== "critical")
     return [{ kind: "check", verb: "cas", check: { ...check, Status: "critical", Output: "TTL expired" }, index }];
-  const operations: TxnOperation[] = [{ kind: "check", verb: "delete-cas", check, index }];
+  const operations: StoreTxnOperation[] = [{ kind: "check", verb: "delete-cas", check, index }];
   const service = state.instance(check.Node, check.ServiceID);
   if (service !== null) operations.push({ kind: "service", verb: "delete", service, index: 0 });
   return operations;

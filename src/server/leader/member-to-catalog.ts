@@ -8,7 +8,7 @@ import type { UserMap } from "../../types/records.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 
 /** A member as the pool sees it. */
-export interface Member {
+export interface PoolMember {
   name: string;
   /** The node's UUID. */
   id: string;
@@ -37,7 +37,7 @@ const FAILED_OUTPUT = "Agent not live or unreachable";
  * with the same name but a new id (a new data directory) needs two commands. The first marks the old node as failed,
  * which ends its sessions and frees the name. A server that returns as a client agent needs one more.
  */
-export function reconcileMember(member: Member, state: StateStore): Command | null {
+export function reconcileMember(member: PoolMember, state: StateStore): Command | null {
   const node = state.nodeNamed(member.name);
   if (member.status === "alive" && node !== null && isAnother(node.ID, member.id)) {
     const health = state.check(member.name, SERF_HEALTH).value;
@@ -68,7 +68,7 @@ export function reconcileMember(member: Member, state: StateStore): Command | nu
  * was no leader, or have not returned since all agents restarted. Manually registered nodes have no `serfHealth` check
  * and are excluded.
  */
-export function absentMembers(members: readonly Member[], datacenter: string, state: StateStore): Member[] {
+export function absentMembers(members: readonly PoolMember[], datacenter: string, state: StateStore): PoolMember[] {
   const names = members.map(({ name }) => name);
   return poolNodes(datacenter, state, names).map(({ name, id, address }) => ({
     name,
@@ -98,10 +98,10 @@ export function poolNodes(datacenter: string, state: StateStore, except: readonl
 const isAnother = (id: string, other: string): boolean => id !== "" && id !== other;
 
 /** True for a client agent that still has a server's entry. A service of that name that a user registered stays. */
-const wasServer = ({ name, server }: Member, state: StateStore): boolean =>
+const wasServer = ({ name, server }: PoolMember, state: StateStore): boolean =>
   server === null && state.instance(name, CONSUL_SERVICE)?.Meta?.["raft_version"] !== undefined;
 
-function isCurrent(member: Member, state: StateStore): boolean {
+function isCurrent(member: PoolMember, state: StateStore): boolean {
   const node = state.nodeNamed(member.name);
   if (node === null || node.Address !== member.address || node.ID !== member.id) return false;
   if (node.Datacenter !== member.datacenter) return false;
@@ -114,7 +114,7 @@ function isCurrent(member: Member, state: StateStore): boolean {
   );
 }
 
-function registration(member: Member, state: StateStore, status: "passing" | "critical"): CatalogRegister {
+function registration(member: PoolMember, state: StateStore, status: "passing" | "critical"): CatalogRegister {
   const known = state.nodeNamed(member.name);
   return {
     type: "catalog.register",

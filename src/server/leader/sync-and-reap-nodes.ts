@@ -8,7 +8,7 @@ import type { Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
 import type { Server } from "../server.ts";
-import { absentMembers, type Member, reconcileMember } from "./member-to-catalog.ts";
+import { absentMembers, type PoolMember, reconcileMember } from "./member-to-catalog.ts";
 
 /** How often a leader compares all members with the catalog (Consul's `ReconcileInterval`). */
 const RECONCILE_MS = 60_000;
@@ -21,7 +21,7 @@ export interface MemberReconcilerOptions extends Pick<ServerOptions, "meter" | "
   readonly config: Pick<AgentConfig, "datacenter" | "gossipLan">;
   readonly platform: Pick<Platform, "now">;
   readonly timers: Timers;
-  members(): readonly Member[];
+  members(): readonly PoolMember[];
   /** True if a recovery of the quorum has left this server out. */
   isLeftOut(id: string): boolean;
   /** A pass over all members has ended. */
@@ -33,7 +33,7 @@ export class MemberReconciler implements ServerPart {
   readonly #options: MemberReconcilerOptions;
   readonly #server: MemberReconcilerOptions["server"];
   /** The latest state of each member for which a write is in progress, by name. */
-  readonly #writing = new Map<string, Member>();
+  readonly #writing = new Map<string, PoolMember>();
   /** When this leader first noticed that each catalog node was missing from the pool. */
   #absentSinceMs = new Map<string, number>();
   #timer: Timer | null = null;
@@ -79,7 +79,7 @@ export class MemberReconciler implements ServerPart {
    * Handles catalog nodes that the pool does not know. They get a grace period, because all agents may be starting.
    * Then they count as failed. After `reconnect_timeout` (72 hours by default) they are removed.
    */
-  #reconcileAbsent(members: readonly Member[]): void {
+  #reconcileAbsent(members: readonly PoolMember[]): void {
     const { platform, config } = this.#options;
     const now = platform.now();
     const { state } = this.#server;
@@ -94,11 +94,11 @@ export class MemberReconciler implements ServerPart {
   }
 
   /** A server that a recovery has left out can never return, so nobody waits for it. */
-  #isGone({ status, id, name }: Member): boolean {
+  #isGone({ status, id, name }: PoolMember): boolean {
     return status === "failed" && this.#options.isLeftOut(id) && this.#server.state.instance(name, "consul") !== null;
   }
 
-  reconcile(member: Member): void {
+  reconcile(member: PoolMember): void {
     if (this.#server.state.isFrozen) return;
     if (this.#isGone(member)) return this.reconcile({ ...member, status: "left" });
     // A write in progress is not in the catalog yet, so the member is compared again after it.
@@ -111,7 +111,7 @@ export class MemberReconciler implements ServerPart {
     else void this.#write(member, command).then(done);
   }
 
-  async #write(member: Member, command: Command): Promise<void> {
+  async #write(member: PoolMember, command: Command): Promise<void> {
     this.#writing.set(member.name, member);
     try {
       let next: Command | null = command;
@@ -124,7 +124,7 @@ export class MemberReconciler implements ServerPart {
       if (this.#server.leading)
         this.#options.log("error", "failed to reconcile member", { member: member.name, error });
     } finally {
-      const latest = this.#writing.get(member.name) as Member;
+      const latest = this.#writing.get(member.name) as PoolMember;
       this.#writing.delete(member.name);
       if (latest !== member && this.#server.leading) this.reconcile(latest);
     }

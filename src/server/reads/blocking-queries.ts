@@ -11,7 +11,7 @@ import { notLeader } from "../../rpc/errors.ts";
 import type { Gate, QueryRunner } from "../../rpc/acl-gate.ts";
 import { failsIfGone, onGoneOf, type QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
+import type { StoreWaiters, WatchHandle } from "../../state/topic-waiters.ts";
 import { listIn } from "../../util/list-in-answer.ts";
 import type { Random } from "../../util/random.ts";
 import { checkFence } from "../source-of-truth-fence.ts";
@@ -39,7 +39,7 @@ const ANSWERING_MS = 10;
 /** What blocking queries need from the server. The store can be replaced while they wait. */
 export interface BlockingHost {
   readonly state: StateStore;
-  readonly watches: Watches;
+  readonly watches: StoreWaiters;
   readonly cache: ReadCache;
   readonly gate: Gate;
   readonly timers: Timers;

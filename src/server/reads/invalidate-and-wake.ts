@@ -4,7 +4,7 @@ import type { ServerPart } from "../server-part.ts";
 import { Blocking, type BlockingHost } from "./blocking-queries.ts";
 
 /** The part that wakes queries and drops answers. */
-export class Answers implements ServerPart {
+export class QueryInvalidation implements ServerPart {
   readonly blocking: Blocking;
   readonly #host: BlockingHost;
 

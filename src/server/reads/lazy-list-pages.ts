@@ -1,7 +1,7 @@
 // Reads a lazy list in pages, each when its reader asks for it.
 import type { LazyList } from "../../endpoint/lazy-list.ts";
 import type { Shown } from "../../endpoint/wide-reads.ts";
-import type { Owner, TurnScheduler } from "../../host/long-work-turns.ts";
+import type { WorkOwner, TurnScheduler } from "../../host/long-work-turns.ts";
 import { rowWorth } from "../../rpc/answer-weight.ts";
 import type { Rest } from "../../rpc/answer.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -13,7 +13,7 @@ export function inPages<R>(
   { empty, isFiltered, rows }: LazyList<R>,
   field: string | undefined,
   turns: TurnScheduler,
-  owner: Owner,
+  owner: WorkOwner,
 ): { first: Work<Shown<R>>; rest: Rest } {
   function* page(): Work<unknown[]> {
     const found: unknown[] = [];

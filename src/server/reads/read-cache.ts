@@ -8,10 +8,10 @@ import type { TurnScheduler } from "../../host/long-work-turns.ts";
 import { answerWeight, BYTES_AN_ANSWER, measuredWeight, weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
-import type { Read } from "../../state/reads/results.ts";
+import type { StoreRead } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { wholeOf } from "../../state/topic.ts";
-import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
+import type { StoreWaiters, WatchHandle } from "../../state/topic-waiters.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { type CacheLimits, cacheShare } from "../../util/memory-budget.ts";
 import { RecentKeys } from "../../util/recent-keys.ts";
@@ -34,7 +34,7 @@ const CROWDED_ANSWERS = 1024;
 const LOG_TOPICS = ["log"];
 
 class CachedRead<R> implements SharedRead<R> {
-  readonly read: Read<R>;
+  readonly read: StoreRead<R>;
   readonly encodings = new Map<string, unknown>();
   readonly weight: number;
   #isDropped = false;
@@ -48,7 +48,7 @@ class CachedRead<R> implements SharedRead<R> {
   /** Consul would report the same index. */
   isLikeConsul = false;
 
-  constructor(read: Read<R>, weight: number, key: string) {
+  constructor(read: StoreRead<R>, weight: number, key: string) {
     this.read = read;
     this.weight = weight + Math.floor(key.length / KEY_CHARS_AN_ANSWER);
   }
@@ -69,7 +69,7 @@ class CachedRead<R> implements SharedRead<R> {
 class CachedWideRead<R> extends CachedRead<R> {
   readonly work: SharedWork<Shown<R>>;
 
-  constructor({ value, index, topics, expiry }: Read<Work<Shown<R>>>, weight: number, key: string, rest?: Rest) {
+  constructor({ value, index, topics, expiry }: StoreRead<Work<Shown<R>>>, weight: number, key: string, rest?: Rest) {
     const work = new SharedWork(value);
     const read = {
       index,
@@ -94,7 +94,7 @@ class WiderRead<R> extends CachedRead<R> {
   readonly work: SharedRead<R>["work"];
   readonly #base: SharedRead<R>;
 
-  constructor(base: SharedRead<R>, { index, waits }: Pick<Read<R>, "index" | "waits">) {
+  constructor(base: SharedRead<R>, { index, waits }: Pick<StoreRead<R>, "index" | "waits">) {
     const { topics, rest, expiry } = base.read;
     const read = {
       index,
@@ -144,7 +144,7 @@ export function uncachedWide<A, R>(
 
 /** The cached answers of one server. */
 export class ReadCache {
-  readonly #watches: Watches;
+  readonly #watches: StoreWaiters;
   readonly #kept: TwoGenerationCache<string, CachedRead<unknown>>;
   /** Where memory is short, a weight is measured, and already allows for the encodings. */
   readonly #isMeasured: boolean;
@@ -154,7 +154,7 @@ export class ReadCache {
   #followsLog = false;
 
   /** @param answersMax how many answers it holds, however small they are. The least recently used are evicted first. */
-  constructor(watches: Watches, answersMax: number, limits: CacheLimits = {}) {
+  constructor(watches: StoreWaiters, answersMax: number, limits: CacheLimits = {}) {
     const bytesMax = cacheShare(limits, "answers");
     this.#watches = watches;
     this.#isMeasured = limits.memory !== undefined;

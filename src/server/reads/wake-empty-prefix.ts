@@ -1,7 +1,7 @@
 // Wakes queries on an empty prefix when another key in the folder above changes, as Consul does. A Spring application
 // that has just started waits on an empty prefix, and would see its first changed setting only after that wait.
 // A crowd is left waiting, because a change that they cannot see must not cost thousands of answers.
-import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
+import type { StoreWaiters, WatchHandle } from "../../state/topic-waiters.ts";
 
 const WOKEN_MAX = 32;
 
@@ -12,10 +12,10 @@ interface Folder {
 
 /** The queries that wait beside each folder. A folder has one watch, however many wait. */
 export class Neighbours {
-  readonly #watches: Watches;
+  readonly #watches: StoreWaiters;
   readonly #folders = new Map<string, Folder>();
 
-  constructor(watches: Watches) {
+  constructor(watches: StoreWaiters) {
     this.#watches = watches;
   }
 

@@ -14,7 +14,7 @@ import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../state/store.ts";
 import type { StateStorage } from "../../state/storage/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
-import { reusedRoom, type Room } from "../../util/byte-pool.ts";
+import { reusedRoom, type Allocate } from "../../util/byte-pool.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-file-names.ts";
 import { blobPath } from "../../host/blob-path.ts";
@@ -94,7 +94,7 @@ export async function* encodeSnapshot(
   timers: Timers,
   point: SnapshotPoint,
   view: Pick<StateSnapshot, "records">,
-  room?: Room,
+  room?: Allocate,
 ): AsyncGenerator<Uint8Array> {
   const writer = new FrameWriter(room);
   const pace = pacer(timers);

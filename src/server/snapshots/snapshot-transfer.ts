@@ -28,7 +28,7 @@ const FAILURES_MAX = 10;
 const RETRY_MS = 200;
 
 /** A piece of a snapshot. */
-export interface Part {
+export interface SnapshotChunk {
   /** The blob's name, which contains the index and term. */
   name: string;
   /** The sender's term, as given by the Raft machine. */
@@ -48,7 +48,7 @@ interface PartReply {
 
 /** A part that is not confirmed yet, and the offset that the receiver will reply with. */
 interface SentPart {
-  readonly part: Part;
+  readonly part: SnapshotChunk;
   readonly wanted: Promise<number>;
   /** Its call had ended before the transport reported that it left. */
   readonly hasEnded: boolean;
@@ -153,7 +153,7 @@ export class SnapshotSender {
   }
 
   /** Resolves when the part has left, or its call has ended. */
-  #start(to: string, part: Part): Promise<SentPart> {
+  #start(to: string, part: SnapshotChunk): Promise<SentPart> {
     return new Promise((resolve) => {
       const ended = (): void => resolve({ part, wanted, hasEnded: true });
       // A transport may report that before `wanted` is set.
@@ -176,7 +176,7 @@ export class SnapshotSender {
     }
   }
 
-  async #call(to: string, part: Part, sent: () => void): Promise<number> {
+  async #call(to: string, part: SnapshotChunk, sent: () => void): Promise<number> {
     const { client, address } = this.#options;
     const at = address(to);
     if (at === null) throw new OperationalError("unreachable", `the address of ${to} is unknown`);
@@ -227,9 +227,9 @@ const TRANSFERS_MAX = 8;
 const ENDED_MAX = 64;
 
 /** @throws OperationalError if the part is malformed. */
-function readPart(bytes: Uint8Array): Part {
+function readPart(bytes: Uint8Array): SnapshotChunk {
   const value = decode(bytes, { views: true });
-  const part = (typeof value === "object" && value !== null ? value : {}) as Partial<Part>;
+  const part = (typeof value === "object" && value !== null ? value : {}) as Partial<SnapshotChunk>;
   const { name, term, toVoter, offset, isLast, data } = part;
   const isPart =
     typeof name === "string" &&
@@ -239,7 +239,7 @@ function readPart(bytes: Uint8Array): Part {
     typeof isLast === "boolean" &&
     data instanceof Uint8Array;
   if (!isPart) throw new OperationalError("invalid-request", "a part of a snapshot is malformed");
-  return part as Part;
+  return part as SnapshotChunk;
 }
 
 /** The follower's side. */

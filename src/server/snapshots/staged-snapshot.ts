@@ -7,7 +7,7 @@ import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { bulkSha256 } from "../../util/bulk-sha256.ts";
-import { reusedRoom, type Room } from "../../util/byte-pool.ts";
+import { reusedRoom, type Allocate } from "../../util/byte-pool.ts";
 import { snapshotTarEnds } from "../../util/snapshot-tar.ts";
 import { blobPath } from "../../host/blob-path.ts";
 
@@ -30,7 +30,7 @@ export interface StagingOptions {
   wallMs: number;
   point: SnapshotPoint;
   /** The encoded state, from `Server.snapshot`. Every call must yield the same bytes. */
-  chunks(room?: Room): AsyncIterable<Uint8Array>;
+  chunks(room?: Allocate): AsyncIterable<Uint8Array>;
 }
 
 /** Creates a snapshot. @throws OperationalError from blob storage, such as `disk-full`. */

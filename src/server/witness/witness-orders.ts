@@ -1,5 +1,5 @@
 // Calls from servers to a witness, other than Raft messages.
-import type { Part } from "../snapshots/snapshot-transfer.ts";
+import type { SnapshotChunk } from "../snapshots/snapshot-transfer.ts";
 
 /** The path of these calls. */
 export const WITNESS_PATH = "/raft/1/witness";
@@ -19,4 +19,4 @@ export type WitnessAnswer =
   | { readonly id: string; readonly level?: number }
   /** A name, or null when the caller needs none. */
   | { readonly snapshot: string | null }
-  | { readonly part: Part };
+  | { readonly part: SnapshotChunk };

@@ -31,7 +31,7 @@ import {
   PointDecoder,
   pruneSnapshots,
 } from "../snapshots/snapshot-file-names.ts";
-import { type Part, readParts, SNAPSHOT_PATH, SnapshotReceiver } from "../snapshots/snapshot-transfer.ts";
+import { type SnapshotChunk, readParts, SNAPSHOT_PATH, SnapshotReceiver } from "../snapshots/snapshot-transfer.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
 
 /** Options of `Witness`. */
@@ -267,7 +267,7 @@ export class Witness {
   }
 
   /** Reads a snapshot part for a follower. The reader stays open, since most reads are sequential. */
-  async #read({ id }: Peer, name: string, offset: number): Promise<Part> {
+  async #read({ id }: Peer, name: string, offset: number): Promise<SnapshotChunk> {
     placeOf(name);
     if (!Number.isSafeInteger(offset) || offset < 0)
       throw new OperationalError("invalid-request", "a snapshot has no such part");

@@ -3,7 +3,7 @@
 
 import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { policyHash, roleHash } from "../../acl/hash.ts";
-import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { AclPolicy, AclRole, StoredToken } from "../../types/acl.ts";
 import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
 import { quote } from "../../util/quote.ts";
 import { derivedPurposes, describedMark, haveOneOrigin, showsImport } from "../before-format-4.ts";
@@ -59,7 +59,7 @@ export const replaces = ({ mode, isFromInit }: AccessRequest): boolean =>
 export function tokensKeptOnReplace(state: StateStore, { owner, ownSecrets, isFromInit }: AccessRequest): Set<string> {
   const keys = new Set(state.invitations().value.flatMap(({ UsedBy }) => UsedBy.flatMap(({ Tokens }) => Tokens)));
   for (const [key, row] of state.rowsOf("aclTokens")) {
-    const { SecretID, NodeIdentities = [], TemplatedPolicies = [] } = row as AclToken;
+    const { SecretID, NodeIdentities = [], TemplatedPolicies = [] } = row as StoredToken;
     const isOfAgent =
       NodeIdentities.length > 0 ||
       TemplatedPolicies.some(({ TemplateName }) => TemplateName === "builtin/dns" || TemplateName === "builtin/node");
@@ -134,9 +134,9 @@ export function accessAfterRestore(
   };
 }
 
-const isNamed = ({ AccessorID }: AclToken): boolean => AccessorID !== ANONYMOUS_ACCESSOR_ID;
+const isNamed = ({ AccessorID }: StoredToken): boolean => AccessorID !== ANONYMOUS_ACCESSOR_ID;
 
-const linksOf = (token: AclToken | null): unknown[] => [
+const linksOf = (token: StoredToken | null): unknown[] => [
   [token?.Policies, token?.Roles].map((links = []) => links.map(({ ID }) => ID)),
   [token?.ServiceIdentities ?? [], token?.NodeIdentities ?? [], token?.TemplatedPolicies ?? []],
 ];
@@ -252,7 +252,7 @@ function replaced(
   return rows;
 }
 
-const isManagement = ({ Policies = [], ExpirationTime }: AclToken): boolean =>
+const isManagement = ({ Policies = [], ExpirationTime }: StoredToken): boolean =>
   ExpirationTime === undefined && Policies.some(({ ID }) => ID === GLOBAL_MANAGEMENT_ID);
 
 function merge(
@@ -292,7 +292,7 @@ function merge(
 }
 
 /** Removes what the restore at `index` brought. Nothing returns, because it may have been deleted since. */
-function takeBack(rows: AccessRows, earlier: AccessRows, index: number, owner: AclToken | null): void {
+function takeBack(rows: AccessRows, earlier: AccessRows, index: number, owner: StoredToken | null): void {
   const roles = (owner?.Roles ?? []).flatMap(({ ID }) => rows.aclRoles.get(fold(ID)) ?? []);
   const policies = [owner, ...roles].flatMap((each) => each?.Policies ?? []);
   const needed = new Set([owner?.AccessorID ?? "", ...[...roles, ...policies].map(({ ID }) => ID)].map(fold));

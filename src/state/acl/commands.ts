@@ -2,7 +2,7 @@
 // prepares concurrent writes against the same state. Deleting a policy or role does not rewrite the rows that link to
 // it: readers skip such links, and IDs are never reused.
 
-import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { StoredAuthMethod, AclBindingRule, AclPolicy, AclRole, StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { flag, integer, list, nullable, number, oneOf, text } from "../../util/shape-check.ts";
 import { type CommandDescriptor, refuse } from "../commands/descriptor.ts";
@@ -17,10 +17,10 @@ import type { AclChanges } from "./ranges.ts";
 import { dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";
 import { bootstrapRefusal, isStorableSecret, markBootstrapped, tokenSet } from "./tokens.ts";
 
-type Token = Unindexed<AclToken>;
+type Token = Unindexed<StoredToken>;
 type Policy = Unindexed<AclPolicy>;
 type Role = Unindexed<AclRole>;
-type Method = Unindexed<AclAuthMethod>;
+type Method = Unindexed<StoredAuthMethod>;
 type Rule = Unindexed<AclBindingRule>;
 
 /**

@@ -1,14 +1,14 @@
 // The forms of the fields that tokens and roles share.
 
 import type { AclGrants, AclLink, AclServiceIdentity, AclTemplatedPolicy } from "../../types/acl.ts";
-import { type Fields, type Form, list, optional, record, text } from "../../util/shape-check.ts";
+import { type Fields, type Validator, list, optional, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
 import { partOf } from "../topic.ts";
 
 const Datacenters = optional(list(text));
 
 /** The form of links to policies or roles. */
-export const linksForm: Form<AclLink[] | undefined> = optional(list(record({ ID: text, Name: text })));
+export const linksForm: Validator<AclLink[] | undefined> = optional(list(record({ ID: text, Name: text })));
 
 /** The forms of a token's or role's sources of rules. */
 export const GRANT_FIELDS: Fields<AclGrants> = {

@@ -3,7 +3,7 @@
 // the same after a restore, a long outage or a move of the primary.
 
 import { sha256 } from "@noble/hashes/sha2.js";
-import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { AclPolicy, AclRole, StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { fold } from "../row-key.ts";
@@ -18,7 +18,7 @@ const PAGE_CHARS = 256 * 1024;
 const DIGEST_BYTES = 6;
 
 /** A row that is replicated between datacenters. */
-export type GlobalAclRow = AclPolicy | AclRole | AclToken;
+export type GlobalAclRow = AclPolicy | AclRole | StoredToken;
 
 /** The keys from `from` up to but not including `to`. A `to` of null is the end of the table. */
 export interface AclRange {
@@ -75,4 +75,4 @@ export function aclPages({ table, from, to }: AclRange, rows: readonly GlobalAcl
 export type AclChanges =
   | { table: "aclPolicies"; rows: Unindexed<AclPolicy>[]; deleted: string[] }
   | { table: "aclRoles"; rows: Unindexed<AclRole>[]; deleted: string[] }
-  | { table: "aclTokens"; rows: Unindexed<AclToken>[]; deleted: string[] };
+  | { table: "aclTokens"; rows: Unindexed<StoredToken>[]; deleted: string[] };

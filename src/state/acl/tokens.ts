@@ -1,7 +1,7 @@
 // The rules for writing tokens, which several commands share.
 
 import { HIDDEN_SECRET } from "../../acl/builtin.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { type Refusal, refuse } from "../commands/descriptor.ts";
 import { notPrimary } from "../primary.ts";
@@ -13,13 +13,13 @@ import { putAclRow } from "./rows.ts";
 export const isStorableSecret = (secret: string): boolean => secret !== "" && secret !== HIDDEN_SECRET;
 
 /** Creates or updates a token. Returns its accessor. */
-export function tokenSet(tx: Transaction, token: Unindexed<AclToken>, isNew: boolean): string | Refusal {
+export function tokenSet(tx: Transaction, token: Unindexed<StoredToken>, isNew: boolean): string | Refusal {
   const refusal = (token.Local ? null : notPrimary(tx)) ?? (isNew ? checkNew(tx, token) : checkUpdate(tx, token));
   if (refusal === null && isNew) tokenCreated(tx, token, false);
   return refusal ?? putAclRow(tx, "aclTokens", token.AccessorID, token);
 }
 
-function checkNew({ tables: { aclTokens } }: Transaction, token: Unindexed<AclToken>): Refusal | null {
+function checkNew({ tables: { aclTokens } }: Transaction, token: Unindexed<StoredToken>): Refusal | null {
   if (!isStorableSecret(token.SecretID)) return refuse("Invalid Token: SecretID is not a valid UUID");
   // Accessors are public, so none may equal a secret.
   for (const field of ["AccessorID", "SecretID"] as const)
@@ -28,7 +28,7 @@ function checkNew({ tables: { aclTokens } }: Transaction, token: Unindexed<AclTo
   return null;
 }
 
-function checkUpdate({ tables }: Transaction, token: Unindexed<AclToken>): Refusal | null {
+function checkUpdate({ tables }: Transaction, token: Unindexed<StoredToken>): Refusal | null {
   const before = tables.aclTokens.get(token.AccessorID);
   // The token may have been deleted, and even created again, since the leader read it.
   const isSame =

@@ -2,15 +2,15 @@
 
 import type { FullKeys } from "../../types/full-keys.ts";
 import { isUuid } from "../../util/bytes.ts";
-import { type Form, integer, nullable, optional, record, text } from "../../util/shape-check.ts";
+import { type Validator, integer, nullable, optional, record, text } from "../../util/shape-check.ts";
 import { IDEMPOTENCY_FORMAT } from "../../version.ts";
 import type { Tables } from "../tables.ts";
 import { forgottenStarts, type Span } from "../tables/forgotten-starts.ts";
-import { KEPT_MS, type KeptResult, type KeptWrite, needsForm, type Share } from "../tables/idempotency-keys.ts";
+import { KEPT_MS, type KeptResult, type KeptWrite, needsForm, type TableShare } from "../tables/idempotency-keys.ts";
 import type { CommandDescriptor } from "./descriptor.ts";
 import { firstFreeStart, forgetStarts, startsOf } from "./forgotten-starts.ts";
 import type { Transaction } from "./in-progress.ts";
-import type { TxnOutcome } from "./txn.ts";
+import type { StoreTxnOutcome } from "./txn.ts";
 
 // These decide what a command does, so they can change only with the format version.
 /** The most keys that a store holds. */
@@ -40,10 +40,10 @@ export interface IdempotencyKey {
   owner?: string | undefined;
 }
 
-const hashForm: Form<string> = (hash) => (typeof hash === "string" && /^[\w+/]{1,32}$/.test(hash) ? null : "");
+const hashForm: Validator<string> = (hash) => (typeof hash === "string" && /^[\w+/]{1,32}$/.test(hash) ? null : "");
 
 /** The form of a key in a call or a command. */
-export const idempotencyKeyForm: Form<IdempotencyKey> = record<IdempotencyKey>({
+export const idempotencyKeyForm: Validator<IdempotencyKey> = record<IdempotencyKey>({
   id: hashForm,
   request: hashForm,
   sequence: integer,
@@ -60,12 +60,16 @@ export type KeyedResult = ({ verdict: "honoured" | "replayed" | "ignored"; resul
   lacksRoom?: boolean;
 };
 
-const NO_SHARE: Share = { keys: 0, bytes: 0 };
+const NO_SHARE: TableShare = { keys: 0, bytes: 0 };
 
 /** Whether the owner may add this much to the table. */
-function hasRoom({ idempotencyKeys: { total, shares }, formatVersion }: Tables, owner: string, more: Share): boolean {
+function hasRoom(
+  { idempotencyKeys: { total, shares }, formatVersion }: Tables,
+  owner: string,
+  more: TableShare,
+): boolean {
   const own = formatVersion >= forgottenStarts.formatVersion ? (shares.get(owner) ?? NO_SHARE) : null;
-  const fits = (unit: keyof Share, max: number): boolean =>
+  const fits = (unit: keyof TableShare, max: number): boolean =>
     more[unit] <= 0 || (own === null ? 0 : own[unit] + more[unit]) <= HELD_PER_FREE * (max - total[unit] - more[unit]);
   return fits("keys", KEYS_MAX) && fits("bytes", BYTES_MAX);
 }
@@ -76,7 +80,7 @@ export const hasSpareKeys = (tables: Tables, owner: string): boolean =>
 
 /** What the table holds, and who holds most of it. */
 export function keptKeys({ idempotencyKeys: { total, shares }, held }: Tables): FullKeys {
-  const partOf = ({ keys, bytes }: Share): number => Math.max(keys / KEYS_MAX, bytes / BYTES_MAX);
+  const partOf = ({ keys, bytes }: TableShare): number => Math.max(keys / KEYS_MAX, bytes / BYTES_MAX);
   const [owner, most] = [...shares].reduce((a, b) => (partOf(b[1]) > partOf(a[1]) ? b : a), ["", NO_SHARE]);
   const Largest = { AccessorID: isUuid(owner) ? owner : "", Keys: most.keys, Bytes: most.bytes };
   return { Keys: total.keys, Bytes: total.bytes, Largest, LacksMemory: held?.isFillingUp === true };
@@ -169,13 +173,13 @@ export function keysRestored(tx: Transaction, used: readonly Span[]): void {
 export function forgetResults(tx: Transaction, { key, recurse }: { key: string; recurse: boolean }): void {
   const covers = (name: string): boolean => (recurse ? name.startsWith(key) : name === key);
   for (const before of tx.tables.idempotencyKeys.rows()) {
-    const results = before.Result?.ok ? (before.Result.value as Partial<TxnOutcome>).Results : null;
+    const results = before.Result?.ok ? (before.Result.value as Partial<StoreTxnOutcome>).Results : null;
     if (results?.some((each) => "KV" in each && each.KV.Value !== null && covers(each.KV.Key)))
       tx.write({ table: "idempotencyKeys", key: before.ID, before, after: { ...before, Result: null, Bytes: 0 } });
   }
 }
 
-type LeaderAnswer = boolean | TxnOutcome;
+type LeaderAnswer = boolean | StoreTxnOutcome;
 
 /**
  * Stands for a write that the leader has answered by itself, such as a lock during its delay. Another attempt may be in

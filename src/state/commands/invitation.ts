@@ -1,7 +1,7 @@
 // The commands that write invitations. A use is spent in the same entry that creates its tokens, so no failure can
 // separate the two.
 
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import type { Invitation } from "../../types/invitation.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
@@ -70,7 +70,7 @@ export const noInvitation = (id: string): Refusal => ({
 });
 
 /** A machine that shows an invitation. */
-export interface Joiner {
+export interface InvitedMachine {
   node: string;
   keyHash: string;
   nowMs: number;
@@ -85,7 +85,7 @@ export interface Admitting {
 /** Returns the accessors of the machine's earlier use, null if it may spend a new one, or why it may not. */
 export function admission(
   invitation: Invitation | null,
-  { node, keyHash, nowMs }: Joiner,
+  { node, keyHash, nowMs }: InvitedMachine,
   store: Admitting,
 ): readonly string[] | Refusal | null {
   const invalid = (why: string): Refusal => ({ code: "permission-denied", message: why });
@@ -111,10 +111,10 @@ export function admission(
 export const holdsName = ({ Datacenter, UsedBy }: Invitation, node: string, nowMs: number): boolean =>
   Datacenter === "" && UsedBy.some((use) => fold(use.Node) === fold(node) && nowMs < use.Time + NAME_HELD_MS);
 
-interface InvitationUseCommand extends Joiner {
+interface InvitationUseCommand extends InvitedMachine {
   type: "invitation.use";
   secretHash: string;
-  tokens: readonly Unindexed<AclToken>[];
+  tokens: readonly Unindexed<StoredToken>[];
 }
 
 /** Spends one use and creates the tokens. The result is their accessors, or those of the same machine's earlier use. */

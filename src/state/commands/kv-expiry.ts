@@ -1,7 +1,7 @@
 // The writes that give a key a deadline, and the sweep that deletes overdue keys. See "Expiring keys" in DESIGN.md.
 
 import type { KVEntry, Uint64 } from "../../types/records.ts";
-import { type Form, integer, optional, uint64 } from "../../util/shape-check.ts";
+import { type Validator, integer, optional, uint64 } from "../../util/shape-check.ts";
 import { isTtlMs } from "../../util/ttl.ts";
 import { EXPIRY_FORMAT } from "../../version.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./descriptor.ts";
@@ -10,7 +10,7 @@ import { DEADLINE_MS_MAX } from "../kv-deadlines.ts";
 import { casMatches, KV_WRITE_FIELDS, kvSet, type KVWrite, liveEntry, workOf } from "./kv.ts";
 
 /** The form of a TTL in a command. */
-export const ttlForm: Form<number> = (ms) => (isTtlMs(ms) ? null : "");
+export const ttlForm: Validator<number> = (ms) => (isTtlMs(ms) ? null : "");
 
 /** The deadline of a key that the command writes with this TTL. */
 export const deadlineAfter = ({ atMs }: Transaction, ttlMs: number): number =>

@@ -7,7 +7,7 @@ import { equal } from "../../util/bytes.ts";
 import { bytes, integer, list, map, nullable, number, record, text, uint64 } from "../../util/shape-check.ts";
 import type { CommandDescriptor } from "./descriptor.ts";
 import { linkKey } from "./federation.ts";
-import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "../kv-version-stamp.ts";
+import { beats, hasSeen, mergeSeen, type KeyVersion, versionOf, writeStamp } from "../kv-version-stamp.ts";
 import { kvDelete, kvSet } from "./kv.ts";
 import type { Transaction } from "./in-progress.ts";
 
@@ -107,7 +107,7 @@ function take(tx: Transaction, { Key, Value, Flags }: KVVersion, result: KVRepli
 /** Chooses between the local and the incoming version. Every datacenter makes the same choice. */
 function resolve(tx: Transaction, incoming: KVVersion, result: KVReplicated): void {
   const { Key, Value, Ms, Origin } = incoming;
-  const version: Version = { Ms, Origin, Seen: incoming.Seen ?? mergeSeen({}, {}) };
+  const version: KeyVersion = { Ms, Origin, Seen: incoming.Seen ?? mergeSeen({}, {}) };
   const local = versionOf(tx.tables, Key);
   if (local === null) {
     take(tx, incoming, result);
@@ -115,7 +115,7 @@ function resolve(tx: Transaction, incoming: KVVersion, result: KVReplicated): vo
     return;
   }
   if (hasSeen(local, version)) return;
-  const merged: Version = { ...version, Seen: mergeSeen(local.Seen, version.Seen) };
+  const merged: KeyVersion = { ...version, Seen: mergeSeen(local.Seen, version.Seen) };
   const isConflict = !hasSeen(version, local);
   if (isConflict && !matchesStored(tx, incoming)) {
     result.Conflicts += 1;
@@ -148,7 +148,7 @@ function matchesStored(tx: Transaction, { Key, Value, Flags }: KVVersion): boole
  * Keeps the local version and records that it has seen the incoming one. The index does not change, because there is
  * nothing to replicate.
  */
-function keep(tx: Transaction, key: string, { Ms, Origin, Seen }: Version): void {
+function keep(tx: Transaction, key: string, { Ms, Origin, Seen }: KeyVersion): void {
   const before = tx.tables.stamps.records.get(key) ?? null;
   const entry = tx.tables.kv.entries.get(key);
   const Index = before?.Index ?? entry?.ModifyIndex ?? tx.index;

@@ -4,7 +4,7 @@
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry, Uint64 } from "../../types/records.ts";
 import { equal } from "../../util/bytes.ts";
-import { bytes, type Fields, type Form, integer, optional, record, text, uint64 } from "../../util/shape-check.ts";
+import { bytes, type Fields, type Validator, integer, optional, record, text, uint64 } from "../../util/shape-check.ts";
 import { type CommandDescriptor, isRefusal, type Refusal, refuse } from "./descriptor.ts";
 import { isOverdue } from "../kv-deadlines.ts";
 import { fold, prefixEnd } from "../row-key.ts";
@@ -190,7 +190,7 @@ export interface LockSeen {
 }
 
 /** The form of `seen` in a lock. */
-export const seenForm: Form<LockSeen | undefined> = optional(
+export const seenForm: Validator<LockSeen | undefined> = optional(
   record<LockSeen>({ lockIndex: uint64, holder: optional(text) }),
 );
 

@@ -1,6 +1,6 @@
 // The commands that record which datacenter a replication token belongs to, whatever its description says.
 
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { text } from "../../util/shape-check.ts";
 import { RECORDS_FORMAT } from "../../version.ts";
@@ -49,7 +49,7 @@ export const noteReplicationTokenCommand: CommandDescriptor<
 
 /** Creates a Worker's replication token, and records where that Worker is. */
 export const inviteWorkerCommand: CommandDescriptor<
-  { type: "setup.invite-worker"; token: Unindexed<AclToken> } & Holder,
+  { type: "setup.invite-worker"; token: Unindexed<StoredToken> } & Holder,
   boolean
 > = {
   type: "setup.invite-worker",

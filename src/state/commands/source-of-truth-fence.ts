@@ -4,7 +4,7 @@
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { Migration } from "../../types/migration.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
-import { flag, type Form, integer, list } from "../../util/shape-check.ts";
+import { flag, type Validator, integer, list } from "../../util/shape-check.ts";
 import type { Change } from "../change.ts";
 import { serviceTopicsOfNode, writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./descriptor.ts";
@@ -55,7 +55,7 @@ export const FENCED: Refusal = {
 /** A row from Consul, or null to remove the row with that key. */
 export type CopiedRow = readonly [table: string, key: string, row: object | null];
 
-const copiedRowForm: Form<CopiedRow> = ([name, key, row]) => {
+const copiedRowForm: Validator<CopiedRow> = ([name, key, row]) => {
   const table = TABLE_BY_NAME.get(name);
   if (table === undefined || !COPIED_TABLES.includes(table.name) || typeof key !== "string") return "";
   // Consul has no deadlines, and servers below their format version would hash such a row differently.

@@ -1,6 +1,6 @@
 // Writes the table of tokens' purposes.
 
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { integer, text } from "../../util/shape-check.ts";
 import { RECORDS_FORMAT } from "../../version.ts";
@@ -20,16 +20,16 @@ export function setPurpose(tx: Transaction, accessor: string, after: TokenPurpos
 
 /** Whether a compromised server was locked out after this token was created. */
 export const isBeforeLockOut = (
-  { CreateTime }: Unindexed<AclToken>,
+  { CreateTime }: Unindexed<StoredToken>,
   rows: readonly TokenPurpose[],
-  tokenOf: (accessor: string) => AclToken | null,
+  tokenOf: (accessor: string) => StoredToken | null,
 ): boolean =>
   rows.some(
     ({ Purpose, AccessorID }) => Purpose === "lock-out" && CreateTime <= (tokenOf(AccessorID)?.CreateTime ?? -Infinity),
   );
 
 /** Records what a new token is for. @param isCopy whether it comes from the primary */
-export function tokenCreated(tx: Transaction, token: Unindexed<AclToken>, isCopy: boolean): void {
+export function tokenCreated(tx: Transaction, token: Unindexed<StoredToken>, isCopy: boolean): void {
   if (tx.tables.formatVersion < RECORDS_FORMAT) return;
   const { tokenPurposes, aclTokens } = tx.tables;
   const purpose = describedPurpose(token);

@@ -39,7 +39,7 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "returned with the entry" }>;
 export type { TxnCatalogVerb, TxnKVVerb };
 
 /** An unknown verb may reach the log. The store reports it with Consul's error text. */
-export type TxnOperation =
+export type StoreTxnOperation =
   | {
       kind: "kv";
       verb: TxnKVVerb | AddedKVVerb;
@@ -66,25 +66,25 @@ export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
  * `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. It
  * leaves out those that are overdue at `atMs`.
  */
-export type TxnResult =
+export type StoreTxnResult =
   | { KV: TxnKV }
   | { Node: Node }
   | { Service: NodeService }
   | { Check: HealthCheck }
   | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string; atMs: number };
 
-export interface TxnError {
+export interface StoreTxnError {
   OpIndex: number;
   What: string;
 }
 
 /** Exactly one field is non-null. With errors nothing was changed, but the command does not count as refused. */
-export interface TxnOutcome {
-  Results: TxnResult[] | null;
-  Errors: TxnError[] | null;
+export interface StoreTxnOutcome {
+  Results: StoreTxnResult[] | null;
+  Errors: StoreTxnError[] | null;
 }
 
-const operationForm = oneOf<TxnOperation, "kind">("kind", {
+const operationForm = oneOf<StoreTxnOperation, "kind">("kind", {
   kv: {
     ...KV_WRITE_FIELDS,
     verb: text,
@@ -100,13 +100,13 @@ const operationForm = oneOf<TxnOperation, "kind">("kind", {
 });
 
 /** The format version that a transaction needs. The operations may be malformed. */
-const txnFormat = (operations: readonly TxnOperation[]): number =>
+const txnFormat = (operations: readonly StoreTxnOperation[]): number =>
   Array.isArray(operations) && operations.some((each) => each?.kind === "kv" && isAddedVerb(each.verb))
     ? EXPIRY_FORMAT
     : 1;
 
 /** Applies all operations or none. */
-export const txnCommand: CommandDescriptor<{ type: "txn"; operations: TxnOperation[] }, TxnOutcome> = {
+export const txnCommand: CommandDescriptor<{ type: "txn"; operations: StoreTxnOperation[] }, StoreTxnOutcome> = {
   type: "txn",
   formatVersion: 1,
   formatVersionOf: ({ operations }) => txnFormat(operations),
@@ -119,10 +119,10 @@ export const txnCommand: CommandDescriptor<{ type: "txn"; operations: TxnOperati
   },
 };
 
-type Operation<K extends TxnOperation["kind"]> = Extract<TxnOperation, { kind: K }>;
+type Operation<K extends StoreTxnOperation["kind"]> = Extract<StoreTxnOperation, { kind: K }>;
 
 /** An operation's results (possibly none), or its error message. */
-type Outcome = TxnResult[] | string;
+type Outcome = StoreTxnResult[] | string;
 
 /** The `get-tree` operations of a command read this many KiB at once. A key counts as one more than its value. */
 const TREES_AT_ONCE = 256;
@@ -134,12 +134,12 @@ const TREES_AT_ONCE = 256;
  */
 export function runTxn(
   tx: Transaction,
-  operations: readonly TxnOperation[],
+  operations: readonly StoreTxnOperation[],
   atOnce: number = TREES_AT_ONCE,
-): TxnOutcome {
+): StoreTxnOutcome {
   const budget = { left: atOnce };
-  const results: TxnResult[] = [];
-  const errors: TxnError[] = [];
+  const results: StoreTxnResult[] = [];
+  const errors: StoreTxnError[] = [];
   for (const [index, operation] of operations.entries()) {
     const outcome =
       operation.kind === "kv" && operation.verb === "get-tree" ? tree(tx, operation.key, budget) : run(tx, operation);
@@ -151,9 +151,9 @@ export function runTxn(
   return errors.length > 0 ? { Results: null, Errors: errors } : { Results: results, Errors: null };
 }
 
-function tree({ tables, atMs }: Transaction, prefix: string, budget: { left: number }): TxnResult[] {
+function tree({ tables, atMs }: Transaction, prefix: string, budget: { left: number }): StoreTxnResult[] {
   const { entries } = tables.kv;
-  const results: TxnResult[] = [];
+  const results: StoreTxnResult[] = [];
   if (budget.left > 0)
     entries.visit(prefix, prefixEnd(prefix), (found) => {
       if (!isOverdue(found, atMs)) results.push(shown(found, found.Value));
@@ -162,7 +162,7 @@ function tree({ tables, atMs }: Transaction, prefix: string, budget: { left: num
   return budget.left > 0 ? results : [{ Tree: entries.snapshot(), prefix, atMs }];
 }
 
-function run(tx: Transaction, operation: TxnOperation): Outcome {
+function run(tx: Transaction, operation: StoreTxnOperation): Outcome {
   switch (operation.kind) {
     case "kv":
       return runKV(tx, operation);
@@ -182,7 +182,7 @@ function quote(name: string): string {
   return JSON.stringify(name);
 }
 
-function shown(entry: KVEntry, value: Uint8Array | null): TxnResult {
+function shown(entry: KVEntry, value: Uint8Array | null): StoreTxnResult {
   const kv: TxnKV = { ...entry, Value: value };
   return { KV: kv };
 }
@@ -292,7 +292,7 @@ function runCatalog<O extends CatalogOperation>(tx: Transaction, operation: O, t
   const row = (target.get ?? target.current)(tx, operation);
   return row === undefined && verb === "get"
     ? `${target.name(operation)} doesn't exist`
-    : [{ [target.field]: row } as TxnResult];
+    : [{ [target.field]: row } as StoreTxnResult];
 }
 
 const NODE: CatalogTarget<Operation<"node">> = {

@@ -1,7 +1,7 @@
 // The store's reads of ACL records. They return rows as stored: a token may have expired, and a link may point to a
 // policy or role that was renamed or deleted.
 
-import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { StoredAuthMethod, AclBindingRule, AclPolicy, AclRole, StoredToken } from "../../types/acl.ts";
 import type { Invitation } from "../../types/invitation.ts";
 import { RECORDS_FORMAT } from "../../version.ts";
 import { aclPartTopic } from "../acl/grant-form.ts";
@@ -14,7 +14,7 @@ import {
   REPLICATED_ACL_TABLES,
 } from "../acl/ranges.ts";
 import { derivedPurposes } from "../before-format-4.ts";
-import type { Read } from "./results.ts";
+import type { StoreRead } from "./results.ts";
 import { ACL_AUTH_METHODS_TOPIC, aclAuthMethodTopic } from "../tables/acl-auth-methods.ts";
 import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-binding-rules.ts";
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../tables/acl-policies.ts";
@@ -28,17 +28,17 @@ import type { InitialToken } from "../tables/initial-tokens.ts";
 
 /** The ACL reads of `StateStore`. */
 export class AclReads extends FederationReads {
-  aclToken(accessorId: string): Read<AclToken | null> {
+  aclToken(accessorId: string): StoreRead<StoredToken | null> {
     return this.read(this.tables.aclTokens.get(accessorId), aclTokenTopic(accessorId));
   }
-  aclTokens(): Read<readonly AclToken[]> {
+  aclTokens(): StoreRead<readonly StoredToken[]> {
     return this.read(this.tables.aclTokens.all(), ACL_TOKENS_TOPIC);
   }
   aclTokenCount(): number {
     return this.tables.aclTokens.records.size;
   }
   /** Finds a token by the SHA-256 of its secret. If no token matches, the read depends on the topic for all tokens. */
-  aclTokenBySecret(secret: string): Read<AclToken | null> {
+  aclTokenBySecret(secret: string): StoreRead<StoredToken | null> {
     const token = this.tables.aclTokens.withSecret(secret);
     return this.read(token, token === null ? ACL_TOKENS_TOPIC : aclTokenTopic(token.AccessorID));
   }
@@ -55,23 +55,23 @@ export class AclReads extends FederationReads {
     return this.tables.aclBootstrap.record?.ModifyIndex ?? 0;
   }
 
-  aclPolicy(id: string): Read<AclPolicy | null> {
+  aclPolicy(id: string): StoreRead<AclPolicy | null> {
     return this.read(this.tables.aclRow("aclPolicies", id), aclPolicyTopic(id));
   }
-  aclPolicyNamed(name: string): Read<AclPolicy | null> {
+  aclPolicyNamed(name: string): StoreRead<AclPolicy | null> {
     return this.read(this.tables.aclPolicies.named(name), aclPartTopic(ACL_POLICIES_TOPIC, "name", name));
   }
-  aclPolicies(): Read<readonly AclPolicy[]> {
+  aclPolicies(): StoreRead<readonly AclPolicy[]> {
     return this.read(this.tables.aclPolicies.all(), ACL_POLICIES_TOPIC);
   }
 
-  aclRole(id: string): Read<AclRole | null> {
+  aclRole(id: string): StoreRead<AclRole | null> {
     return this.read(this.tables.aclRow("aclRoles", id), aclRoleTopic(id));
   }
-  aclRoleNamed(name: string): Read<AclRole | null> {
+  aclRoleNamed(name: string): StoreRead<AclRole | null> {
     return this.read(this.tables.aclRoles.named(name), aclPartTopic(ACL_ROLES_TOPIC, "name", name));
   }
-  aclRoles(): Read<readonly AclRole[]> {
+  aclRoles(): StoreRead<readonly AclRole[]> {
     return this.read(this.tables.aclRoles.all(), ACL_ROLES_TOPIC);
   }
 
@@ -84,7 +84,7 @@ export class AclReads extends FederationReads {
     return rows;
   }
   /** The digests of the pages that other datacenters replicate. */
-  aclDigests(withTokens: boolean): Read<AclRangeDigest[]> {
+  aclDigests(withTokens: boolean): StoreRead<AclRangeDigest[]> {
     const digests = REPLICATED_ACL_TABLES.filter((table) => withTokens || table !== "aclTokens")
       .map((table) => ({ table, from: "", to: null }))
       .flatMap((whole) => aclPages(whole, this.aclRange(whole)))
@@ -93,7 +93,7 @@ export class AclReads extends FederationReads {
   }
 
   /** The tokens of `init`, invitations and lock-outs. */
-  purposedTokens(): (TokenPurpose & { token: AclToken })[] {
+  purposedTokens(): (TokenPurpose & { token: StoredToken })[] {
     const { tables } = this;
     const rows =
       tables.formatVersion >= RECORDS_FORMAT
@@ -111,22 +111,22 @@ export class AclReads extends FederationReads {
     return this.tables.datacenterFacts.record;
   }
 
-  invitations(): Read<readonly Invitation[]> {
+  invitations(): StoreRead<readonly Invitation[]> {
     return this.read(this.tables.invitations.all(), INVITATIONS_TOPIC);
   }
 
-  aclAuthMethod(name: string): Read<AclAuthMethod | null> {
+  aclAuthMethod(name: string): StoreRead<StoredAuthMethod | null> {
     return this.read(this.tables.aclAuthMethods.get(name), aclAuthMethodTopic(name));
   }
-  aclAuthMethods(): Read<readonly AclAuthMethod[]> {
+  aclAuthMethods(): StoreRead<readonly StoredAuthMethod[]> {
     return this.read(this.tables.aclAuthMethods.all(), ACL_AUTH_METHODS_TOPIC);
   }
 
-  aclBindingRule(id: string): Read<AclBindingRule | null> {
+  aclBindingRule(id: string): StoreRead<AclBindingRule | null> {
     return this.read(this.tables.aclBindingRules.get(id), aclBindingRuleTopic(id));
   }
   /** The rules of one auth method, or all rules if `method` is empty. */
-  aclBindingRules(method: string): Read<readonly AclBindingRule[]> {
+  aclBindingRules(method: string): StoreRead<readonly AclBindingRule[]> {
     const rules = this.tables.aclBindingRules;
     if (method === "") return this.read(rules.all(), ACL_BINDING_RULES_TOPIC);
     return this.read(rules.ofMethod(method), aclPartTopic(ACL_BINDING_RULES_TOPIC, "method", method));

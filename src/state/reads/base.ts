@@ -2,7 +2,7 @@
 // callers see one flat interface: BaseReads, KVReads, CatalogReads, FederationReads, AclReads, then StateStore.
 
 import { IndexTable } from "../index-table.ts";
-import type { Read } from "./results.ts";
+import type { StoreRead } from "./results.ts";
 import type { StateStorage } from "../storage/stored-tables.ts";
 import { Tables } from "../tables.ts";
 import { topicExists } from "../topic-exists.ts";
@@ -33,7 +33,7 @@ export class BaseReads {
   }
 
   /** A read that also depends on more topics. */
-  alsoOn<T>({ value, index, topics }: Read<T>, more: Iterable<string>): Read<T> {
+  alsoOn<T>({ value, index, topics }: StoreRead<T>, more: Iterable<string>): StoreRead<T> {
     const all = new Set(topics);
     for (const topic of more) {
       if (!all.has(topic)) index = Math.max(index, this.topicIndex(topic));
@@ -42,7 +42,7 @@ export class BaseReads {
     return { value, index, topics: [...all] };
   }
 
-  protected read<T>(value: T, ...topics: string[]): Read<T> {
+  protected read<T>(value: T, ...topics: string[]): StoreRead<T> {
     let index = 1;
     for (const topic of topics) index = Math.max(index, this.topicIndex(topic));
     return { value, index, topics };

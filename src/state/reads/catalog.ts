@@ -4,7 +4,7 @@ import type { HealthCheck, Node, NodeService } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
 import { CatalogSnapshot } from "./catalog-snapshot.ts";
 import { fold } from "../row-key.ts";
-import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "./results.ts";
+import type { InstanceHealth, NodeServices, StoreRead, ServiceInstance, ServiceOptions } from "./results.ts";
 import type { Tables } from "../tables.ts";
 import { CHECKS_TOPIC, checkStateTopic, nodeChecksTopic } from "../tables/checks.ts";
 import { configTermTopic, linkedServices, linkTerm } from "../tables/config.ts";
@@ -24,7 +24,7 @@ import { KVReads } from "./kv.ts";
 /** The catalog reads of `StateStore`. */
 export class CatalogReads extends KVReads {
   /** The catalog as it is now. It has the tables whose topics are given. */
-  catalogSnapshot(...topics: string[]): Read<CatalogSnapshot> {
+  catalogSnapshot(...topics: string[]): StoreRead<CatalogSnapshot> {
     return this.read(new CatalogSnapshot(this.tables, topics), ...topics);
   }
   /** The checks that the servers run. They hold secrets, so no answer may have one. */
@@ -44,11 +44,11 @@ export class CatalogReads extends KVReads {
     return names.reduce((sum, name) => sum + this.tables[name].records.size, 0);
   }
   /** All nodes, by name. */
-  nodes(): Read<readonly Node[]> {
+  nodes(): StoreRead<readonly Node[]> {
     return this.read(this.tables.nodes.all(), NODES_TOPIC);
   }
   /** Finds a node by name, then by ID or by a unique ID prefix of at least two characters. */
-  node(nameOrId: string): Read<Node | null> {
+  node(nameOrId: string): StoreRead<Node | null> {
     const { node, topics } = findNode(this.tables, nameOrId);
     return this.read(node, ...topics);
   }
@@ -65,13 +65,13 @@ export class CatalogReads extends KVReads {
     return this.tables.service(node, id) ?? null;
   }
   /** The node that `node` finds, with its services. */
-  nodeServices(nameOrId: string): Read<NodeServices | null> {
+  nodeServices(nameOrId: string): StoreRead<NodeServices | null> {
     const { node, topics } = findNode(this.tables, nameOrId);
     const value = node === null ? null : { Node: node, Services: this.tables.servicesOn(node.Node).slice() };
     return this.read(value, ...topics);
   }
   /** Service names in order, each with its sorted tags. */
-  services(): Read<ReadonlyMap<string, readonly string[]>> {
+  services(): StoreRead<ReadonlyMap<string, readonly string[]>> {
     const value = new Map<string, readonly string[]>();
     this.tables.services.names.visit(null, null, ({ Name, Tags }) => {
       value.set(Name, Tags);
@@ -79,26 +79,26 @@ export class CatalogReads extends KVReads {
     return this.read(value, SERVICES_TOPIC);
   }
   /** Every instance of every service, by service, node and service ID. */
-  serviceInstances(): Read<readonly ServiceInstance[]> {
+  serviceInstances(): StoreRead<readonly ServiceInstance[]> {
     const value = serviceInstances(this.tables, this.tables.services.allByName());
     return this.read(value, INSTANCES_TOPIC, NODES_TOPIC);
   }
   /** Whether a service has an instance. */
-  hasService(name: string): Read<boolean> {
+  hasService(name: string): StoreRead<boolean> {
     return this.read(this.tables.servicesNamed(name).length > 0, serviceNameTopic(name));
   }
   /** The names of the instances that are neither proxies nor gateways, in order and in every spelling. */
-  typicalNames(): Read<string[]> {
+  typicalNames(): StoreRead<string[]> {
     const names = new Set<string>();
     for (const { Kind, Service } of this.tables.services.allByName()) if (Kind === "") names.add(Service);
     return this.read([...names], TYPICAL_NAMES_TOPIC);
   }
   /** The proxies that have a service as an upstream. */
-  downstreamProxies(service: string): Read<readonly NodeService[]> {
+  downstreamProxies(service: string): StoreRead<readonly NodeService[]> {
     return this.read(this.tables.services.withUpstream(service).slice(), downstreamsTopic(service));
   }
   /** The instances of a service, sorted by node and service ID. */
-  serviceNodes(name: string, options: ServiceOptions = {}): Read<readonly ServiceInstance[]> {
+  serviceNodes(name: string, options: ServiceOptions = {}): StoreRead<readonly ServiceInstance[]> {
     if (options.connect !== true)
       return this.read(
         serviceInstances(this.tables, this.tables.servicesNamed(name), options.tags),
@@ -112,31 +112,34 @@ export class CatalogReads extends KVReads {
     return (connect ? this.tables.services.targeting(name) : this.tables.servicesNamed(name)).length;
   }
   /** Like `serviceNodes`, with the checks of each instance. */
-  healthService(name: string, options: ServiceOptions = {}): Read<readonly InstanceHealth[]> {
+  healthService(name: string, options: ServiceOptions = {}): StoreRead<readonly InstanceHealth[]> {
     const { value, index, topics } = this.serviceNodes(name, options);
     return { value: instanceHealth(this.tables, value), index, topics };
   }
   /** The first node, by name, that has the address and passes the test. */
-  nodeByAddress(address: string, passes: (node: Node) => boolean = () => true): Read<Node | null> {
+  nodeByAddress(address: string, passes: (node: Node) => boolean = () => true): StoreRead<Node | null> {
     return this.read(this.tables.nodes.withAddress(address).find(passes) ?? null, nodeAddressTopic(address));
   }
   /** The first service instance, by node and service ID, that has the address as its own and passes the test. */
-  serviceByAddress(address: string, passes: (service: NodeService) => boolean = () => true): Read<NodeService | null> {
+  serviceByAddress(
+    address: string,
+    passes: (service: NodeService) => boolean = () => true,
+  ): StoreRead<NodeService | null> {
     return this.read(this.tables.services.withAddress(address).find(passes) ?? null, serviceAddressTopic(address));
   }
 
   // Checks.
 
   /** All checks on a node, including service checks, sorted by check ID. */
-  nodeChecks(node: string): Read<readonly HealthCheck[]> {
+  nodeChecks(node: string): StoreRead<readonly HealthCheck[]> {
     return this.read(this.tables.checksOn(node).slice(), nodeChecksTopic(node));
   }
   /** The checks of a service's instances, sorted by node and check ID. Excludes node checks. */
-  serviceChecks(name: string): Read<readonly HealthCheck[]> {
+  serviceChecks(name: string): StoreRead<readonly HealthCheck[]> {
     return this.read(this.tables.checks.ofService(name).slice(), serviceTopic(name));
   }
   /** The checks with a status, or all checks for "any". Sorted by node and check ID. */
-  checksInState(state: string): Read<readonly HealthCheck[]> {
+  checksInState(state: string): StoreRead<readonly HealthCheck[]> {
     if (state !== "any") return this.read(this.tables.checks.inStatus(state), checkStateTopic(state));
     return this.read(this.tables.checks.all(), CHECKS_TOPIC);
   }
@@ -148,7 +151,7 @@ export class CatalogReads extends KVReads {
   countChecksInState(state: string, max: number): number {
     return this.tables.checks.countInState(state, max);
   }
-  check(node: string, checkId: string): Read<HealthCheck | null> {
+  check(node: string, checkId: string): StoreRead<HealthCheck | null> {
     return this.read(this.tables.check(node, checkId) ?? null, nodeChecksTopic(node));
   }
 }

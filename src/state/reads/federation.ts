@@ -3,7 +3,7 @@
 import type { Federation, KVRule, ReplicationLink } from "../../types/records.ts";
 import type { KVVersion } from "../commands/kv-replication-apply.ts";
 import { hasSeen, isStamped, versionOf } from "../kv-version-stamp.ts";
-import type { Read } from "./results.ts";
+import type { StoreRead } from "./results.ts";
 import { FEDERATION_TOPIC } from "../tables/federation.ts";
 import { LINKS_TOPIC } from "../tables/links.ts";
 import { CatalogReads } from "./catalog.ts";
@@ -11,7 +11,7 @@ import { CatalogReads } from "./catalog.ts";
 /** The federation reads of `StateStore`. */
 export class FederationReads extends CatalogReads {
   /** This datacenter's federation state, or null if it was never set. */
-  federation(): Read<Federation | null> {
+  federation(): StoreRead<Federation | null> {
     return this.read(this.tables.federation.record, FEDERATION_TOPIC);
   }
   /** True if config entries were written here, and none has been copied since. */
@@ -27,7 +27,7 @@ export class FederationReads extends CatalogReads {
     return isStamped(this.tables, key);
   }
   /** The replication progress of a rule. */
-  link(key: string): Read<ReplicationLink | null> {
+  link(key: string): StoreRead<ReplicationLink | null> {
     return this.read(this.tables.links.records.get(key) ?? null, LINKS_TOPIC);
   }
   /** True if the local version of the key is this version or has seen it. */

@@ -33,7 +33,7 @@ export interface RangeArgs extends FeedLimits {
 }
 
 /** One page of keys or changes. */
-export interface Feed {
+export interface KvFeedPage {
   /** Identifies the store's history. If it changes, the reader must start over. */
   Identity: string;
   /** The datacenters from which this one replicates these keys. */
@@ -51,7 +51,7 @@ export interface Feed {
 }
 
 /** The fields of an answer that do not depend on the cursor. */
-function header(tables: Tables, prefix: string): Pick<Feed, "Identity" | "Via" | "Stamped"> {
+function header(tables: Tables, prefix: string): Pick<KvFeedPage, "Identity" | "Via" | "Stamped"> {
   const { record, twoWay } = tables.federation;
   const stampedBy = twoWay.find((rule) => prefix.startsWith(rule.Prefix));
   const via = new Set<string>();
@@ -87,7 +87,7 @@ interface Found {
 const inOrder = (a: Found, b: Found): number => a.index - b.index || (a.key < b.key ? -1 : 1);
 
 /** The next page of changes after the cursor. */
-export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: number): Feed {
+export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: number): KvFeedPage {
   const { prefix, index, after } = args;
   const head = header(tables, prefix);
   const floor = head.Stamped ? (tables.federation.record?.ForgottenIndex ?? 0) : tables.floor.index;
@@ -116,7 +116,7 @@ export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: numbe
 }
 
 /** The next page of keys, in order. For a stamped prefix it includes deleted keys. */
-export function rangeAfter(tables: Tables, args: RangeArgs, lastIndex: number): Feed {
+export function rangeAfter(tables: Tables, args: RangeArgs, lastIndex: number): KvFeedPage {
   const { prefix, after } = args;
   const head = header(tables, prefix);
   // Keep the scan inside the prefix. The reader can send any cursor, but is authorized only for the prefix.

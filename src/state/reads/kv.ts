@@ -5,10 +5,10 @@ import type { KVEntry } from "../../types/records.ts";
 import { Expiry } from "../kv-deadlines.ts";
 import type { KeySpan } from "../storage/narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
-import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "./kv-replication-feed.ts";
+import { type ChangesArgs, changesSince, type KvFeedPage, rangeAfter, type RangeArgs } from "./kv-replication-feed.ts";
 import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "./kv-changes-since.ts";
 import type { OrderedMapSnapshot } from "../storage/ordered-map.ts";
-import type { Read } from "./results.ts";
+import type { StoreRead } from "./results.ts";
 import { StoredMap } from "../storage/stored-map.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 import { BaseReads } from "./base.ts";
@@ -16,7 +16,7 @@ import { BaseReads } from "./base.ts";
 declare type _Keys = KeyFields<{ ExpiresAtMs: "an overdue key is left out" }>;
 
 /** A key and the ID of the session that holds it. */
-export type Lock = Required<Pick<KVEntry, "Key" | "Session">>;
+export type LockedKey = Required<Pick<KVEntry, "Key" | "Session">>;
 
 /** The KV reads of `StateStore`. */
 export class KVReads extends BaseReads {
@@ -31,25 +31,25 @@ export class KVReads extends BaseReads {
     return new Expiry(this.wall);
   }
 
-  kvGet(key: string): Read<KVEntry | null> {
+  kvGet(key: string): StoreRead<KVEntry | null> {
     const read = this.#kv.get(key);
     if (read.value?.ExpiresAtMs === undefined) return read;
     const expiry = this.newExpiry();
     return expiry.shows(read.value) ? expiry.limit(read) : { ...read, value: null };
   }
-  kvList(prefix: string): Read<readonly KVEntry[]> {
+  kvList(prefix: string): StoreRead<readonly KVEntry[]> {
     return this.#kv.list(prefix, this.newExpiry());
   }
   /**
    * The distinct keys under `prefix`, truncated after the next `separator`. An empty separator returns whole keys.
    * It reads no entries, so an overdue key is listed until it is swept.
    */
-  kvKeys(prefix: string, separator: string): Read<readonly string[]> {
+  kvKeys(prefix: string, separator: string): StoreRead<readonly string[]> {
     return this.#kv.keys(prefix, separator);
   }
 
   /** All keys as they are now, including overdue ones, for a read of those under `prefix`. */
-  kvPrefixSnapshot(prefix: string): Read<OrderedMapSnapshot<KVEntry>> {
+  kvPrefixSnapshot(prefix: string): StoreRead<OrderedMapSnapshot<KVEntry>> {
     return this.read(this.#kv.entries.snapshot(), kvPrefixTopic(prefix));
   }
   /** Counts the keys under `prefix`, up to `max`. It is 0 on storage, where each row that is read is billed. */
@@ -88,19 +88,19 @@ export class KVReads extends BaseReads {
     return this.#kv.deadlines.firstMs;
   }
   /** The locked keys. It costs one step per session, however many keys there are. */
-  kvLocks(): Read<readonly Lock[]> {
+  kvLocks(): StoreRead<readonly LockedKey[]> {
     const value = this.#kv.locks().map(([Session, Key]) => ({ Key, Session }));
     return { value, index: this.#kv.prefixIndex(""), topics: [kvPrefixTopic("")] };
   }
 
   /** What changed under a prefix since an index, in order. */
-  kvChanges(args: ChangesArgs): Read<Feed> {
+  kvChanges(args: ChangesArgs): StoreRead<KvFeedPage> {
     const { prefix } = args;
     const value = changesSince(this.tables, args, this.appliedIndex);
     return { value, index: this.#kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
   /** The changes to a key or prefix after an index, or its current entries for index 0. */
-  kvSince(args: SinceArgs): Read<KVSince> {
+  kvSince(args: SinceArgs): StoreRead<KVSince> {
     const changes = this.kvChangesAfter(args);
     if (args.index > 0) changes?.sort(byIndex);
     return this.kvSinceWith(args, changes);
@@ -110,7 +110,7 @@ export class KVReads extends BaseReads {
     return changesAfter(this.tables, args, this.newExpiry(), far);
   }
   /** The answer of `kvSince`, for changes that the caller has found. */
-  kvSinceWith({ key, recurse }: SinceArgs, changes: KVChange[] | null): Read<KVSince> {
+  kvSinceWith({ key, recurse }: SinceArgs, changes: KVChange[] | null): StoreRead<KVSince> {
     const { kv } = this.tables;
     const value = sinceWith(this.tables, changes, this.appliedIndex);
     return recurse
@@ -118,7 +118,7 @@ export class KVReads extends BaseReads {
       : { value, index: kv.keyIndex(key), topics: [kvTopic(key)] };
   }
   /** The next page of keys under a prefix. */
-  kvRange(args: RangeArgs): Read<Feed> {
+  kvRange(args: RangeArgs): StoreRead<KvFeedPage> {
     const { prefix } = args;
     const value = rangeAfter(this.tables, args, this.appliedIndex);
     return { value, index: this.#kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };

@@ -7,7 +7,7 @@ import type { HealthCheck, Node, NodeService, PreparedQuery } from "../../types/
  * A value with the metadata for a blocking query. `index` is the index of the last change to any of `topics`, and is
  * sent as X-Consul-Index. It is at least 1 and never decreases within one store.
  */
-export interface Read<T> {
+export interface StoreRead<T> {
   value: T;
   index: number;
   topics: readonly string[];
@@ -88,7 +88,7 @@ export interface Usage {
 }
 
 /** Combines several reads into one, with their highest index and all of their topics. */
-export function joined<T>(value: T, ...reads: readonly Read<unknown>[]): Read<T> {
+export function joined<T>(value: T, ...reads: readonly StoreRead<unknown>[]): StoreRead<T> {
   return {
     value,
     index: Math.max(1, ...reads.map(({ index }) => index)),

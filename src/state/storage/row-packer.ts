@@ -9,7 +9,7 @@ const STRING_BYTES_MAX = 2048;
 const WORDS_MAX = 1024;
 
 /** A value that only its packer can read. */
-export type Packed = string | Uint8Array;
+export type PackedRow = string | Uint8Array;
 
 let encoder: Encoder | undefined;
 
@@ -29,7 +29,7 @@ export class RowPacker {
     return typeof short === "number" ? this.#words[short]! : short;
   }
 
-  pack(value: unknown): Packed {
+  pack(value: unknown): PackedRow {
     encoder ??= new Encoder();
     encoder.reset();
     encoder.write(this.#toLists(value));
@@ -37,7 +37,7 @@ export class RowPacker {
     return bytes.length > STRING_BYTES_MAX ? bytes.slice() : Reflect.apply(String.fromCharCode, null, bytes);
   }
 
-  unpack(packed: Packed): unknown {
+  unpack(packed: PackedRow): unknown {
     if (typeof packed !== "string") return this.#fromLists(decode(packed, { views: true }));
     const bytes = allocate(packed.length);
     for (let at = 0; at < bytes.length; at++) bytes[at] = packed.charCodeAt(at);

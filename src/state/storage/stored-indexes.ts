@@ -1,7 +1,7 @@
 // The storage-backed versions of the group index and the reap queue. Each has its own stored table.
 import { join, prefixEnd, under } from "../row-key.ts";
 import type { Groups } from "./group-index.ts";
-import type { Queue } from "../tombstone.ts";
+import type { TombstoneQueue } from "../tombstone.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
 const NOTHING = new Uint8Array(0);
@@ -46,7 +46,7 @@ export class StoredGroups implements Groups<string> {
 }
 
 /** A queue of deleted names, ordered by the index of their deletion. */
-export class StoredQueue implements Queue {
+export class StoredQueue implements TombstoneQueue {
   readonly #table: StoredTable;
 
   constructor({ tables }: StateStorage, name: string) {

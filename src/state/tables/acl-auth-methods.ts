@@ -1,8 +1,8 @@
 // The table of ACL auth methods, by name.
 
-import type { AclAuthMethod } from "../../types/acl.ts";
+import type { StoredAuthMethod } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { anyMap, type Form, nullable, number, optional, record, text } from "../../util/shape-check.ts";
+import { anyMap, type Validator, nullable, number, optional, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
@@ -13,7 +13,7 @@ export const ACL_AUTH_METHODS_TOPIC = "acl-auth-methods";
 export const aclAuthMethodTopic = (key: string): string => `acl-auth-method:${fold(key)}`;
 
 /** The form of a row in a command. */
-export const aclAuthMethodForm: Form<Unindexed<AclAuthMethod>> = record<Unindexed<AclAuthMethod>>({
+export const aclAuthMethodForm: Validator<Unindexed<StoredAuthMethod>> = record<Unindexed<StoredAuthMethod>>({
   Name: text,
   Type: text,
   DisplayName: optional(text),
@@ -23,14 +23,14 @@ export const aclAuthMethodForm: Form<Unindexed<AclAuthMethod>> = record<Unindexe
   Config: nullable(anyMap),
 });
 
-class AuthMethodTable extends RowTable<AclAuthMethod> {
-  get(name: string): AclAuthMethod | null {
+class AuthMethodTable extends RowTable<StoredAuthMethod> {
+  get(name: string): StoredAuthMethod | null {
     return this.records.get(fold(name)) ?? null;
   }
 }
 
 /** The descriptor of the `aclAuthMethods` table. */
-export const aclAuthMethods: TableDescriptor<AclAuthMethod, AuthMethodTable> = {
+export const aclAuthMethods: TableDescriptor<StoredAuthMethod, AuthMethodTable> = {
   formatVersion: 2,
   position: 16,
   label: "ACLAuthMethod",

@@ -2,7 +2,7 @@
 
 import type { AclBindingRule } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { type Form, optional, record, text } from "../../util/shape-check.ts";
+import { type Validator, optional, record, text } from "../../util/shape-check.ts";
 import { aclPartTopic } from "../acl/grant-form.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
@@ -14,7 +14,7 @@ export const ACL_BINDING_RULES_TOPIC = "acl-binding-rules";
 export const aclBindingRuleTopic = (key: string): string => `acl-binding-rule:${fold(key)}`;
 
 /** The form of a row in a command. */
-export const aclBindingRuleForm: Form<Unindexed<AclBindingRule>> = record<Unindexed<AclBindingRule>>({
+export const aclBindingRuleForm: Validator<Unindexed<AclBindingRule>> = record<Unindexed<AclBindingRule>>({
   ID: text,
   Description: text,
   AuthMethod: text,

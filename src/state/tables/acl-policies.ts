@@ -2,7 +2,7 @@
 
 import type { AclPolicy } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { type Form, list, optional, record, text } from "../../util/shape-check.ts";
+import { type Validator, list, optional, record, text } from "../../util/shape-check.ts";
 import { aclPartTopic } from "../acl/grant-form.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
@@ -14,7 +14,7 @@ export const ACL_POLICIES_TOPIC = "acl-policies";
 export const aclPolicyTopic = (key: string): string => `acl-policy:${fold(key)}`;
 
 /** The form of a row in a command. */
-export const aclPolicyForm: Form<Unindexed<AclPolicy>> = record<Unindexed<AclPolicy>>({
+export const aclPolicyForm: Validator<Unindexed<AclPolicy>> = record<Unindexed<AclPolicy>>({
   ID: text,
   Name: text,
   Description: text,

@@ -2,7 +2,7 @@
 
 import type { AclRole } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { type Form, record, text } from "../../util/shape-check.ts";
+import { type Validator, record, text } from "../../util/shape-check.ts";
 import { aclPartTopic, GRANT_FIELDS, linkTopics } from "../acl/grant-form.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
@@ -14,7 +14,7 @@ export const ACL_ROLES_TOPIC = "acl-roles";
 export const aclRoleTopic = (key: string): string => `acl-role:${fold(key)}`;
 
 /** The form of a row in a command. */
-export const aclRoleForm: Form<Unindexed<AclRole>> = record<Unindexed<AclRole>>({
+export const aclRoleForm: Validator<Unindexed<AclRole>> = record<Unindexed<AclRole>>({
   ID: text,
   Name: text,
   Description: text,

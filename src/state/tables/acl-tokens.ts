@@ -1,11 +1,11 @@
 // The table of ACL tokens, indexed by accessor, secret, auth method and expiry.
 
 import { sha256 } from "@noble/hashes/sha2.js";
-import type { AclToken } from "../../types/acl.ts";
+import type { StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { utf8 } from "../../util/bytes.ts";
-import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
+import { flag, type Validator, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import { aclPartTopic, GRANT_FIELDS, linksForm, linkTopics } from "../acl/grant-form.ts";
 import { fold, join, prefixEnd, under } from "../row-key.ts";
 import { collect, createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
@@ -24,7 +24,7 @@ export const ACL_GLOBAL_TOKENS_TOPIC = "acl-global-tokens";
 const secretDigest = (secret: string): string => encodeBase64(sha256(utf8(secret)));
 
 /** The form of a row in a command. */
-export const aclTokenForm: Form<Unindexed<AclToken>> = record<Unindexed<AclToken>>({
+export const aclTokenForm: Validator<Unindexed<StoredToken>> = record<Unindexed<StoredToken>>({
   AccessorID: text,
   SecretID: text,
   Description: text,
@@ -43,7 +43,7 @@ const BY_EXPIRY = "expiry:";
 const bySecret = (secret: string): string => `secret:${secretDigest(secret)}`;
 const byMethod = (name: string): string => `method:${fold(name)}`;
 
-const termsOf = ({ SecretID, AuthMethod, ExpirationTime }: AclToken): string[] => [
+const termsOf = ({ SecretID, AuthMethod, ExpirationTime }: StoredToken): string[] => [
   bySecret(SecretID),
   ...(AuthMethod === undefined ? [] : [byMethod(AuthMethod)]),
   ...(ExpirationTime === undefined ? [] : [BY_EXPIRY + String(ExpirationTime).padStart(16, "0")]),
@@ -53,8 +53,8 @@ const termsOf = ({ SecretID, AuthMethod, ExpirationTime }: AclToken): string[] =
  * A storage-backed store reads tokens one at a time instead of loading the table, because every wake-up needs a token.
  * Two reads of the same token may return different objects.
  */
-class TokenTable implements Table<AclToken> {
-  readonly records: OrderedMap<AclToken>;
+class TokenTable implements Table<StoredToken> {
+  readonly records: OrderedMap<StoredToken>;
   /** The secondary index. Each key is a lookup term plus a row key, and the value is that row key. */
   readonly #index: OrderedMap<string>;
 
@@ -63,40 +63,40 @@ class TokenTable implements Table<AclToken> {
     this.#index = storage === null ? createOrderedMap() : new StoredMap(storage, INDEX);
   }
 
-  write(key: string, before: AclToken | null, after: AclToken | null): void {
+  write(key: string, before: StoredToken | null, after: StoredToken | null): void {
     if (after === null) this.records.delete(key);
     else this.records.set(key, after);
     if (before !== null) for (const term of termsOf(before)) this.#index.delete(join(term, key));
     if (after !== null) for (const term of termsOf(after)) this.#index.set(join(term, key), key);
   }
 
-  snapshot(): TableSnapshot<AclToken> {
+  snapshot(): TableSnapshot<StoredToken> {
     return this.records.snapshot();
   }
 
-  all(): AclToken[] {
+  all(): StoredToken[] {
     return collect(this.records, "");
   }
 
-  get(accessorId: string): AclToken | null {
+  get(accessorId: string): StoredToken | null {
     return this.records.get(fold(accessorId)) ?? null;
   }
 
-  withSecret(secret: string): AclToken | null {
+  withSecret(secret: string): StoredToken | null {
     return this.#find(under(bySecret(secret)), 1)[0] ?? null;
   }
 
-  ofMethod(name: string): AclToken[] {
+  ofMethod(name: string): StoredToken[] {
     return this.#find(under(byMethod(name)), Infinity);
   }
 
   /** The tokens that expire first, earliest first. */
-  expiring(limit: number): AclToken[] {
+  expiring(limit: number): StoredToken[] {
     return this.#find(BY_EXPIRY, limit);
   }
 
-  #find(prefix: string, limit: number): AclToken[] {
-    const tokens: AclToken[] = [];
+  #find(prefix: string, limit: number): StoredToken[] {
+    const tokens: StoredToken[] = [];
     for (const [, key] of this.#index.scan(prefix, prefixEnd(prefix)))
       if (tokens.push(this.records.get(key)!) >= limit) break;
     return tokens;
@@ -104,7 +104,7 @@ class TokenTable implements Table<AclToken> {
 }
 
 /** The descriptor of the `aclTokens` table. */
-export const aclTokens: TableDescriptor<AclToken, TokenTable> = {
+export const aclTokens: TableDescriptor<StoredToken, TokenTable> = {
   formatVersion: 2,
   position: 13,
   label: "ACLToken",

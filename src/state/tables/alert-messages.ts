@@ -1,7 +1,7 @@
 // The table of the messages that wait for receivers of alerts. See features/alerts/DESIGN.md.
 
 import type { AlertSeverity } from "../../types/alerts.ts";
-import { type Form, integer, record, text } from "../../util/shape-check.ts";
+import { type Validator, integer, record, text } from "../../util/shape-check.ts";
 import { collect } from "../storage/ordered-map.ts";
 import { exact, join, under } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
@@ -45,7 +45,7 @@ const MESSAGE = {
 };
 
 /** The form of a message in a command. */
-export const messageForm: Form<AlertMessage> = record<AlertMessage>(MESSAGE);
+export const messageForm: Validator<AlertMessage> = record<AlertMessage>(MESSAGE);
 
 /** The queues of all receivers. */
 export class MessageTable extends RowTable<QueuedMessage> {

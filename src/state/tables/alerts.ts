@@ -1,7 +1,7 @@
 // The table of open alerts. See features/alerts/DESIGN.md.
 
 import type { AlertKind, AlertSeverity } from "../../types/alerts.ts";
-import { type Fields, type Form, integer, list, optional, record, text } from "../../util/shape-check.ts";
+import { type Fields, type Validator, integer, list, optional, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
@@ -56,7 +56,7 @@ export const FACTS: Fields<AlertFacts & { ID: string }> = {
   Output: text,
 };
 /** The form of an alert. */
-export const alertForm: Form<StoredAlert> = record<StoredAlert>({
+export const alertForm: Validator<StoredAlert> = record<StoredAlert>({
   ...FACTS,
   Headline: text,
   Instances: list(list(text)),

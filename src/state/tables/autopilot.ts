@@ -1,7 +1,7 @@
 // The table that holds the autopilot configuration in a single row.
 
 import type { AutopilotConfig, Unindexed } from "../../types/records.ts";
-import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
+import { flag, type Validator, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
@@ -9,7 +9,7 @@ import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 export const AUTOPILOT_TOPIC = "autopilot";
 
 /** The form of the autopilot configuration in a command. */
-export const autopilotForm: Form<Unindexed<AutopilotConfig>> = record<Unindexed<AutopilotConfig>>({
+export const autopilotForm: Validator<Unindexed<AutopilotConfig>> = record<Unindexed<AutopilotConfig>>({
   CleanupDeadServers: flag,
   LastContactThreshold: number,
   MaxTrailingLogs: integer,

@@ -2,7 +2,7 @@
 
 import type { CaRecord, RetiredRoot, StoredRoot, WrappedKey } from "../../types/ca.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { anyMap, bytes, type Form, integer, list, number, record, text } from "../../util/shape-check.ts";
+import { anyMap, bytes, type Validator, integer, list, number, record, text } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
@@ -11,7 +11,7 @@ export const CA_TOPIC = "ca";
 
 /** The range of a `Date`. */
 const TIME_MS_MAX = 8.64e15;
-const time: Form<number> = (ms) => number(ms) ?? (Math.abs(ms) <= TIME_MS_MAX ? null : "");
+const time: Validator<number> = (ms) => number(ms) ?? (Math.abs(ms) <= TIME_MS_MAX ? null : "");
 
 const root = record<StoredRoot>({
   ID: text,
@@ -26,7 +26,7 @@ const root = record<StoredRoot>({
 });
 
 /** The form of the CA in a command. */
-export const caForm: Form<Unindexed<CaRecord>> = record<Unindexed<CaRecord>>({
+export const caForm: Validator<Unindexed<CaRecord>> = record<Unindexed<CaRecord>>({
   ClusterID: text,
   Config: anyMap,
   Active: root,

@@ -2,7 +2,7 @@
 
 import type { CheckStatus, HealthCheck, Unindexed } from "../../types/records.ts";
 import { CHECK_FIELDS } from "../../util/catalog-fields.ts";
-import type { Form } from "../../util/shape-check.ts";
+import type { Validator } from "../../util/shape-check.ts";
 import { formOf } from "../form-from-fields.ts";
 import { GroupIndex } from "../storage/group-index.ts";
 import { exact, fold, join, keyOf, prefixEnd, under } from "../row-key.ts";
@@ -31,7 +31,7 @@ const STANDING_STATES: ReadonlySet<string> = new Set(["passing", "warning", "cri
 export const isHeartbeat = (check: Pick<HealthCheck, "Type">): boolean => check.Type === "heartbeat";
 
 /** The form of a check in a command. */
-export const checkForm: Form<Unindexed<HealthCheck>> = formOf(CHECK_FIELDS);
+export const checkForm: Validator<Unindexed<HealthCheck>> = formOf(CHECK_FIELDS);
 
 /** Checks, keyed by node and check ID. Later writes change the returned lists, so copy a list to keep it. */
 export class CheckTable extends RowTable<HealthCheck> {

@@ -1,7 +1,7 @@
 // The table of network coordinates, with one row for each node and segment.
 
 import type { Coordinate, NodeCoordinate } from "../../types/records.ts";
-import { type Form, list, number, record, text } from "../../util/shape-check.ts";
+import { type Validator, list, number, record, text } from "../../util/shape-check.ts";
 import { fold, keyOf, under } from "../row-key.ts";
 import { collect } from "../storage/ordered-map.ts";
 import { RowTable } from "../storage/row-table.ts";
@@ -14,7 +14,7 @@ export function coordinateTopic(node: string): string {
 }
 
 /** The form of a node's coordinate. */
-export const coordinateForm: Form<NodeCoordinate> = record<NodeCoordinate>({
+export const coordinateForm: Validator<NodeCoordinate> = record<NodeCoordinate>({
   Node: text,
   Segment: text,
   Coord: record<Coordinate>({ Vec: list(number), Error: number, Adjustment: number, Height: number }),

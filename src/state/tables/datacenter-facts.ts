@@ -1,6 +1,6 @@
 // The table of facts about this datacenter. From format 4, it always has its single row.
 
-import { flag, type Form, integer, nullable, record, text } from "../../util/shape-check.ts";
+import { flag, type Validator, integer, nullable, record, text } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 
@@ -20,7 +20,7 @@ export interface DatacenterFacts {
 }
 
 /** The form of a mark. */
-export const savedMarkForm: Form<SavedMark> = record<SavedMark>({ savedMs: integer, fingerprint: text });
+export const savedMarkForm: Validator<SavedMark> = record<SavedMark>({ savedMs: integer, fingerprint: text });
 
 /** The descriptor of the `datacenterFacts` table. */
 export const datacenterFacts: TableDescriptor<DatacenterFacts, SingleRowTable<DatacenterFacts>> = {

@@ -1,7 +1,7 @@
 // The table that holds the federation state in a single row: the store ID, the primary and the KV replication rules.
 
 import type { Federation, KVRule, Primary } from "../../types/records.ts";
-import { type Form, integer, list, nullable, record, text } from "../../util/shape-check.ts";
+import { type Validator, integer, list, nullable, record, text } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
@@ -9,7 +9,7 @@ import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 export const FEDERATION_TOPIC = "federation";
 
 /** The form of a reference to the primary datacenter. */
-export const primaryForm: Form<Primary> = record<Primary>({
+export const primaryForm: Validator<Primary> = record<Primary>({
   Datacenter: text,
   Epoch: integer,
   From: text,

@@ -2,9 +2,9 @@
 
 import type { Need } from "../../acl/rights.ts";
 import type { ErrorCode } from "../../types/error.ts";
-import { anyMap, type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
+import { anyMap, type Validator, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
 import { createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
-import { type Packed, RowPacker } from "../storage/row-packer.ts";
+import { type PackedRow, RowPacker } from "../storage/row-packer.ts";
 import type { Table, TableDescriptor, TableSnapshot } from "../table-descriptor.ts";
 
 /** How long a result is kept. */
@@ -38,7 +38,7 @@ export interface KeptWrite {
 }
 
 /** A part of the table. */
-export interface Share {
+export interface TableShare {
   keys: number;
   bytes: number;
 }
@@ -47,7 +47,7 @@ export interface Share {
 const secondOf = (ms: number): string => String(Math.max(0, Math.ceil(ms / 1000))).padStart(13, "0");
 
 /** A stand-in is held as it is. */
-type Held = Packed | { standIn: KeptWrite };
+type Held = PackedRow | { standIn: KeptWrite };
 
 function unpacked(packer: RowPacker, ID: string, held: Held): KeptWrite {
   if (typeof held === "object" && "standIn" in held) return held.standIn;
@@ -57,9 +57,9 @@ function unpacked(packer: RowPacker, ID: string, held: Held): KeptWrite {
 }
 
 class KeptWriteTable implements Table<KeptWrite> {
-  readonly total: Share = { keys: 0, bytes: 0 };
+  readonly total: TableShare = { keys: 0, bytes: 0 };
   /** By owner. */
-  readonly shares: Map<string, Share> = new Map();
+  readonly shares: Map<string, TableShare> = new Map();
   readonly #rows: OrderedMap<Held> = createOrderedMap();
   /** For each ID, how many milliseconds before that second's end it was applied. */
   readonly #bySecond: OrderedMap<Map<string, number>> = createOrderedMap();
@@ -85,7 +85,7 @@ class KeptWriteTable implements Table<KeptWrite> {
     if (this.#rows.size === 0) this.#packer = new RowPacker();
   }
 
-  #packed(row: KeptWrite): Packed {
+  #packed(row: KeptWrite): PackedRow {
     return this.#packer.pack({ ...row, ID: undefined, Owner: row.Owner && this.#packer.shorten(row.Owner) });
   }
 
@@ -147,7 +147,7 @@ class KeptWriteTable implements Table<KeptWrite> {
 }
 
 /** The form of permissions. Only the leader writes them, and a restore drops all rows. */
-export const needsForm = optional(list(anyMap as Form<object>)) as Form<KeptWrite["Needs"]>;
+export const needsForm = optional(list(anyMap as Validator<object>)) as Validator<KeptWrite["Needs"]>;
 
 /** The descriptor of the `idempotencyKeys` table. */
 export const idempotencyKeys: TableDescriptor<KeptWrite, KeptWriteTable> = {

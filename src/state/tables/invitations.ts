@@ -2,7 +2,7 @@
 
 import type { Invitation, InvitationUse } from "../../types/invitation.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { flag, type Form, integer, list, record, text } from "../../util/shape-check.ts";
+import { flag, type Validator, integer, list, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
@@ -11,7 +11,7 @@ import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 export const INVITATIONS_TOPIC = "invitations";
 
 /** The form of a row in a command. */
-export const invitationForm: Form<Unindexed<Invitation>> = record<Unindexed<Invitation>>({
+export const invitationForm: Validator<Unindexed<Invitation>> = record<Unindexed<Invitation>>({
   ID: text,
   SecretHash: text,
   Server: flag,

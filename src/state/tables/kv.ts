@@ -10,12 +10,12 @@ import { DEADLINE_MS_MAX, Deadlines, type Expiry } from "../kv-deadlines.ts";
 import { type KeySpan, NarrowedMap } from "../storage/narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
 import { createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
-import type { Read } from "../reads/results.ts";
+import type { StoreRead } from "../reads/results.ts";
 import { StoredGroups, StoredQueue } from "../storage/stored-indexes.ts";
 import { StoredMap } from "../storage/stored-map.ts";
 import type { StateStorage } from "../storage/stored-tables.ts";
 import { INDEX_FIELDS, type Table, type TableDescriptor, type TableSnapshot } from "../table-descriptor.ts";
-import { type Floor, type Queue, ReapQueue } from "../tombstone.ts";
+import { type Floor, type TombstoneQueue, ReapQueue } from "../tombstone.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "checked, indexed, and hashed if present" }>;
@@ -27,7 +27,7 @@ const LONG_SCAN_ROWS = 128;
 export class KVTable implements Table<KVEntry> {
   entries: OrderedMap<KVEntry>;
   tombstones: OrderedMap<number>;
-  readonly queue: Queue;
+  readonly queue: TombstoneQueue;
   readonly deadlines: Deadlines;
   readonly isStored: boolean;
   /** Null in memory, where the trees know all this. */
@@ -216,14 +216,14 @@ export class KVTable implements Table<KVEntry> {
     return index;
   }
 
-  get(key: string): Read<KVEntry | null> {
+  get(key: string): StoreRead<KVEntry | null> {
     const topics = [kvTopic(key)];
     const entry = this.entries.get(key);
     if (entry !== undefined) return { value: entry, index: entry.ModifyIndex, topics };
     return { value: null, index: this.keyIndex(key), topics };
   }
 
-  list(prefix: string, expiry: Expiry): Read<readonly KVEntry[]> {
+  list(prefix: string, expiry: Expiry): StoreRead<readonly KVEntry[]> {
     const value: KVEntry[] = [];
     this.entries.visit(prefix, prefixEnd(prefix), (entry) => {
       if (expiry.shows(entry)) value.push(entry);
@@ -231,7 +231,7 @@ export class KVTable implements Table<KVEntry> {
     return expiry.limit({ value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] });
   }
 
-  keys(prefix: string, separator: string): Read<readonly string[]> {
+  keys(prefix: string, separator: string): StoreRead<readonly string[]> {
     const value: string[] = [];
     const end = prefixEnd(prefix);
     if (separator === "") {

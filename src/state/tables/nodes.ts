@@ -2,7 +2,7 @@
 
 import type { Node, Unindexed } from "../../types/records.ts";
 import { NODE_FIELDS } from "../../util/catalog-fields.ts";
-import type { Form } from "../../util/shape-check.ts";
+import type { Validator } from "../../util/shape-check.ts";
 import { formOf } from "../form-from-fields.ts";
 import { GroupIndex } from "../storage/group-index.ts";
 import { fold, prefixEnd } from "../row-key.ts";
@@ -30,7 +30,7 @@ export function nodeIdTopic(prefix: string): string {
 }
 
 /** The form of a node in a command. */
-export const nodeForm: Form<Unindexed<Node>> = formOf(NODE_FIELDS);
+export const nodeForm: Validator<Unindexed<Node>> = formOf(NODE_FIELDS);
 
 /** Matches a prefix of a node ID. Consul requires at least two characters. */
 const ID_PREFIX = /^[0-9a-f-]{2,36}$/i;

@@ -1,7 +1,7 @@
 // The table of prepared queries, indexed by ID, name, template prefix and session.
 
 import type { PreparedQuery, Unindexed } from "../../types/records.ts";
-import { flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
+import { flag, type Validator, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
 import { GroupIndex } from "../storage/group-index.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
@@ -35,7 +35,7 @@ export function templateTopics(name: string, lengthMin: number): string[] {
 }
 
 /** The form of a prepared query in a command. */
-export const queryForm: Form<Unindexed<PreparedQuery>> = record<Unindexed<PreparedQuery>>({
+export const queryForm: Validator<Unindexed<PreparedQuery>> = record<Unindexed<PreparedQuery>>({
   ID: text,
   Name: text,
   Session: text,

@@ -4,7 +4,7 @@
 import type { NodeService, Unindexed } from "../../types/records.ts";
 import { SERVICE_FIELDS } from "../../util/catalog-fields.ts";
 import { string } from "../../util/decode-json.ts";
-import type { Form } from "../../util/shape-check.ts";
+import type { Validator } from "../../util/shape-check.ts";
 import { formOf } from "../form-from-fields.ts";
 import { GroupIndex } from "../storage/group-index.ts";
 import { fold, keyOf } from "../row-key.ts";
@@ -40,7 +40,11 @@ export function upstreamNames({ Proxy: proxy }: NodeService): string[] {
 }
 
 /** The form of a service instance in a command. */
-export const serviceForm: Form<Unindexed<NodeService>> = formOf({ Node: string, ...SERVICE_FIELDS, PeerName: string });
+export const serviceForm: Validator<Unindexed<NodeService>> = formOf({
+  Node: string,
+  ...SERVICE_FIELDS,
+  PeerName: string,
+});
 
 /** A service name and the sorted union of its instances' tags. */
 export interface ServiceName {

@@ -1,7 +1,7 @@
 // The table of sessions, indexed by ID, node and check.
 
 import type { Session, Unindexed } from "../../types/records.ts";
-import { flag, type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
+import { flag, type Validator, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
 import { fold, join, keyOf } from "../row-key.ts";
 import { GroupIndex } from "../storage/group-index.ts";
 import { RowTable } from "../storage/row-table.ts";
@@ -21,7 +21,7 @@ export function nodeSessionsTopic(node: string): string {
 }
 
 /** The form of a session in a command. */
-export const sessionForm: Form<Unindexed<Session>> = record<Unindexed<Session>>({
+export const sessionForm: Validator<Unindexed<Session>> = record<Unindexed<Session>>({
   ID: text,
   Name: text,
   Node: text,

@@ -2,7 +2,7 @@
 // It lives as long as its check in the catalog. See features/urls/DESIGN.md.
 
 import type { UserMap } from "../../types/records.ts";
-import { flag, type Form, list, map, number, record, text } from "../../util/shape-check.ts";
+import { flag, type Validator, list, map, number, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
@@ -38,7 +38,7 @@ export interface UrlCheck {
 }
 
 /** The form of a spec. */
-export const urlSpecForm: Form<UrlSpec> = record<UrlSpec>({
+export const urlSpecForm: Validator<UrlSpec> = record<UrlSpec>({
   kind: (kind) => (kind === "http" ? null : ""),
   url: text,
   method: text,

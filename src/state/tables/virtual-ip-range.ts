@@ -2,7 +2,7 @@
 
 import type { Indexed } from "../../types/records.ts";
 import { parseCidr } from "../../util/ip-address.ts";
-import { type Form, integer, record, text } from "../../util/shape-check.ts";
+import { type Validator, integer, record, text } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
@@ -17,7 +17,7 @@ export interface VirtualIpRange extends Indexed {
 export const VIRTUAL_IP_RANGE_TOPIC = "virtual-ip-range";
 
 /** The form of a network in CIDR notation. */
-export const cidrForm: Form<string> = (cidr) => text(cidr) ?? (parseCidr(cidr) === null ? "" : null);
+export const cidrForm: Validator<string> = (cidr) => text(cidr) ?? (parseCidr(cidr) === null ? "" : null);
 
 /** The descriptor of the `virtualIpRange` table. */
 export const virtualIpRange: TableDescriptor<VirtualIpRange, SingleRowTable<VirtualIpRange>> = {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  type CatalogNode,
+  type SyncedNode,
   compare,
   type NodeIdentity,
   type SyncRequest,
@@ -33,7 +33,7 @@ function newState(): LocalState {
 }
 
 interface Catalog {
-  node: CatalogNode;
+  node: SyncedNode;
   checks: HealthCheck[];
 }
 

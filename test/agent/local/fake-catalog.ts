@@ -1,6 +1,6 @@
 // An in-memory catalog of one node, with fault injection, for testing anti-entropy.
 import type { CatalogClient } from "../../../src/agent/local/anti-entropy.ts";
-import type { CatalogNode, NodeIdentity } from "../../../src/agent/local/catalog-diff.ts";
+import type { SyncedNode, NodeIdentity } from "../../../src/agent/local/catalog-diff.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../../src/state/commands/catalog.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { HealthCheck, NodeService } from "../../../src/types/records.ts";
@@ -18,7 +18,7 @@ export class FakeCatalog implements CatalogClient {
     return this.log.splice(0);
   }
 
-  async nodeServices(): Promise<CatalogNode | null> {
+  async nodeServices(): Promise<SyncedNode | null> {
     await this.#call("services?");
     if (this.node === null) return null;
     const node = { ...this.node, CreateIndex: 1, ModifyIndex: 1 };

@@ -1,11 +1,11 @@
 // Helpers for testing the agent's local state: definitions in API format, virtual time and a recording logger.
 import type { LocalChange, LocalState } from "../../../src/agent/local/local-state.ts";
 import {
-  type CheckRegistration,
+  type LocalCheckRegistration,
   checkRegistration,
-  type ServiceRegistration,
+  type LocalServiceRegistration,
   serviceRegistration,
-  type Source,
+  type DefinitionSource,
 } from "../../../src/agent/local/registration.ts";
 import type { Logger } from "../../../src/agent/telemetry/logger.ts";
 import { decodeCheckDefinition } from "../../../src/config/definitions/check-definition.ts";
@@ -15,14 +15,14 @@ import { Timers } from "../../../src/host/timers.ts";
 /** Builds a service from a `/v1/agent/service/register` body. */
 export function service(
   body: Record<string, unknown>,
-  source: Source = "remote",
+  source: DefinitionSource = "remote",
   replace = false,
-): ServiceRegistration {
+): LocalServiceRegistration {
   return serviceRegistration(decodeServiceDefinition(body, { source: "http" }), source, "", replace);
 }
 
 /** Builds a check from a `/v1/agent/check/register` body. */
-export function check(body: Record<string, unknown>): CheckRegistration {
+export function check(body: Record<string, unknown>): LocalCheckRegistration {
   return checkRegistration(decodeCheckDefinition(body, { source: "http" }));
 }
 
@@ -74,7 +74,9 @@ export class VirtualTime {
     this.#wakeAt = at;
   }
 
-  /** Lets time pass while the agent does not run. As in a real event loop, its timer then fires before anything else. */
+  /**
+   * Lets time pass while the agent does not run. As in a real event loop, its timer then fires before anything else.
+   */
   async stall(ms: number): Promise<void> {
     this.#now += ms;
     await this.advance(0);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Joiner } from "../../../src/agent/pool/retry-join.ts";
+import { RetryJoiner } from "../../../src/agent/pool/retry-join.ts";
 import type { Logger } from "../../../src/agent/telemetry/logger.ts";
 import type { MemberView } from "../../../src/gossip/types.ts";
 import { Timers } from "../../../src/host/timers.ts";
@@ -21,7 +21,7 @@ for (const [title, saved, serverKnows, savedAtMs] of [
     let known = 0;
     const joinedAtMs: number[] = [];
     const timers = new Timers({ now: () => nowMs, wakeAt() {} });
-    const joiner = new Joiner({
+    const joiner = new RetryJoiner({
       kind: "lan",
       timers,
       random: new Random(1),
@@ -66,7 +66,7 @@ for (const [title, saved, first, expected] of [
     const joins = [] as string[];
     const asked = [] as string[];
     const timers = new Timers({ now: () => nowMs, wakeAt() {} });
-    const joiner = new Joiner({
+    const joiner = new RetryJoiner({
       kind: "lan",
       timers,
       random: new Random(1),

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConnectionBudget } from "../../../src/client/budget/budget.ts";
 import { RequestLane } from "../../../src/client/budget/lane.ts";
-import { Line, type Turn } from "../../../src/client/budget/line.ts";
+import { AnswererLine, type Turn } from "../../../src/client/budget/line.ts";
 import { QueuedRequest } from "../../../src/client/budget/queued-request.ts";
-import { Silence } from "../../../src/client/silence.ts";
+import { SilenceLimit } from "../../../src/client/silence.ts";
 import { randomDay, RULES } from "./random-day.ts";
 
 const { SEED, SEEDS = "16" } = process.env;
@@ -32,13 +32,13 @@ test("the days find a refusal that restarts the timers of those who wait", (t) =
 });
 
 test("the days find stale reads that wait behind writes", (t) => {
-  t.mock.method(Line.prototype, "isStalled", () => false);
+  t.mock.method(AnswererLine.prototype, "isStalled", () => false);
   return assertBroken("a call that the agent can answer does not wait long");
 });
 
 test("the days find an aborted write that stays in the queue", (t) => {
   t.mock.method(QueuedRequest.prototype, "end", () => {});
-  t.mock.method(Silence.prototype, "signal", () => new AbortController().signal);
+  t.mock.method(SilenceLimit.prototype, "signal", () => new AbortController().signal);
   return assertBroken("a write is sent once at most, and never after its error");
 });
 

@@ -6,7 +6,7 @@ import { CatalogBuilder } from "../../../src/causes/catalog.ts";
 import { problemsOf } from "../../../src/causes/problems.ts";
 import type { ReceiverConfig } from "../../../src/config/alerts.ts";
 import { CatalogFindings } from "../../../src/features/alerts/logic/catalog-findings.ts";
-import { type Finding, plain } from "../../../src/features/alerts/logic/finding.ts";
+import { type AlertFinding, plain } from "../../../src/features/alerts/logic/finding.ts";
 import { postOf } from "../../../src/features/alerts/logic/formats.ts";
 import { AlertMachine, SUBJECTS_MAX } from "../../../src/features/alerts/logic/machine.ts";
 import { checkCommand } from "../../../src/state/commands/form.ts";
@@ -30,11 +30,11 @@ const OPS: ReceiverConfig = {
 };
 const FROM = { datacenter: "dc1", pageUrl: "", wallMs: 1_900_000_040_000 };
 
-const finding = (severity: "warning" | "critical" | "outage"): Finding => ({
+const finding = (severity: "warning" | "critical" | "outage"): AlertFinding => ({
   ...ALERT,
   wanted: new Map([["ops", severity]]),
 });
-const find = (machine: AlertMachine, nowMs: number, found: Finding | "held" | null) =>
+const find = (machine: AlertMachine, nowMs: number, found: AlertFinding | "held" | null) =>
   machine.step(nowMs, { type: "found", found: [[KEY, found]] });
 const told = (machine: AlertMachine, nowMs: number): string[] =>
   machine

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { encode } from "../../../src/codec/value.ts";
 import { caOf } from "../../../src/features/ca/parts.ts";
-import { loadPki, type Names } from "../../../src/features/ca/pki/index.ts";
+import { loadPki, type CertificateNames } from "../../../src/features/ca/pki/index.ts";
 import { clockFloor } from "../../../src/features/ca/service-certificates.ts";
 import type { CaRoot, CaRoots } from "../../../src/types/ca.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -175,7 +175,7 @@ test("an invalid CA configuration is refused and changes nothing", async (t) => 
 test("CVE-2022-40716, CVE-2021-37219: an issued certificate has only the requester's URI and no server name", async (t) => {
   const { agent, fetch } = await start(t);
   const key = await pki.generateKey();
-  const sign = async (kind: "service" | "node", names: Partial<Names>): Promise<unknown> =>
+  const sign = async (kind: "service" | "node", names: Partial<CertificateNames>): Promise<unknown> =>
     caOf(agent).authority.sign({ kind, name: "a", csr: await pki.createRequest(key, names) });
   const service = "spiffe://x/ns/default/dc/dc1/svc/a";
   const node = "spiffe://x/agent/client/dc/dc1/id/a";

@@ -1,8 +1,9 @@
-// Who gets a certificate: ACLs, auto_encrypt and auto_config. Real TLS is in test/features/ca/auto-certificates.slow.ts.
+// Who gets a certificate: ACLs, auto_encrypt and auto_config. Real TLS is in
+// test/features/ca/auto-certificates.slow.ts.
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test, type TestContext } from "node:test";
-import { introduce, type Welcome } from "../../../src/features/ca/enrolment-call.ts";
+import { introduce, type EnrolmentReply } from "../../../src/features/ca/enrolment-call.ts";
 import { SECRET_PATH } from "../../../src/features/ca/key-encryption-secrets.ts";
 import { newSigningRequest } from "../../../src/features/ca/signing-request.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
@@ -124,7 +125,7 @@ for (const isRestarted of [false, true])
 
 test("CVE-2021-41803: an intro token enrols only its own node, even with special characters in the name", async (t) => {
   const server = await startServer(t, { acl, auto_config: authorizing() });
-  const ask = async (node: string, jwt: string, name = "a"): Promise<Welcome> => {
+  const ask = async (node: string, jwt: string, name = "a"): Promise<EnrolmentReply> => {
     const { request } = await newSigningRequest({ kind: "node", name }, "dc1");
     return introduce(peersOf(server), "", { node, jwt, csr: request.csr, wantsSettings: true });
   };
@@ -151,7 +152,7 @@ test("CVE-2021-41803: an intro token enrols only its own node, even with special
 test("auto_config accepts node names with underscores and dots, and a dot is not a wildcard", async (t) => {
   for (const assertion of ['value.node == "${node}"', 'value.node matches "^${node}$"']) {
     const server = await startServer(t, { acl, auto_config: authorizing(assertion) });
-    const ask = async (node: string, sub: string): Promise<Welcome> => {
+    const ask = async (node: string, sub: string): Promise<EnrolmentReply> => {
       const { request } = await newSigningRequest({ kind: "node", name: node }, "dc1");
       return introduce(peersOf(server), "", { node, jwt: introToken({ sub }), csr: request.csr, wantsSettings: true });
     };

@@ -1,7 +1,7 @@
 // Runs `doctor` and its remedies against a cluster in memory.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import type { Report } from "../../../src/doctor/build-report.ts";
+import type { DoctorReport } from "../../../src/doctor/build-report.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { runCli } from "../../support/commands.ts";
@@ -15,9 +15,10 @@ export async function type(node: Node, line: string, more: object = {}) {
   return { code: await node.cluster.run(runCli(io)), out: io.out, err: io.err };
 }
 
-export const examine = async (node: Node): Promise<Report> => JSON.parse((await type(node, "doctor -format=json")).out);
+export const examine = async (node: Node): Promise<DoctorReport> =>
+  JSON.parse((await type(node, "doctor -format=json")).out);
 
-export async function found(node: Node, check: string): Promise<Report["Findings"][number]> {
+export async function found(node: Node, check: string): Promise<DoctorReport["Findings"][number]> {
   const report = await examine(node);
   const finding = report.Findings.find(({ Check }) => Check === check);
   assert.ok(finding, `no finding of ${check} in ${JSON.stringify(report)}`);

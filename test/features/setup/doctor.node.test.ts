@@ -5,7 +5,7 @@ import { cipher } from "../../../runtimes/node/cipher.ts";
 import { type AgentConfig, buildConfig } from "../../../src/config/agent-config.ts";
 import { exposureOf } from "../../../src/config/exposed-ports.ts";
 import { type AgentFacts, type Facts, type Fault, Unknown } from "../../../src/doctor/facts.ts";
-import { judge, type Report } from "../../../src/doctor/build-report.ts";
+import { judge, type DoctorReport } from "../../../src/doctor/build-report.ts";
 import { agentFile } from "../../../src/features/setup/init/write-init-hcl.ts";
 import type { RunningAgent } from "../../../src/index.ts";
 import type { AgentTls, CertificateExpiry, HostFacts } from "../../../src/platform.ts";
@@ -44,18 +44,18 @@ async function cli(running: RunningAgent, line: string, token = ROOT, more: obje
   return { code: await runCli(io), out: io.out, err: io.err };
 }
 
-const examine = async (running: RunningAgent, token = ROOT): Promise<Report> =>
+const examine = async (running: RunningAgent, token = ROOT): Promise<DoctorReport> =>
   JSON.parse((await cli(running, "doctor -format=json", token)).out);
 const checksOf = (rows: readonly { Check: string }[]): string[] => rows.map(({ Check }) => Check);
 
-function finding(report: Report, check: string, problem: RegExp): Report["Findings"][number] {
+function finding(report: DoctorReport, check: string, problem: RegExp): DoctorReport["Findings"][number] {
   const found = report.Findings.find(({ Check }) => Check === check);
   assert.ok(found, `no finding of ${check} in ${JSON.stringify(report)}`);
   assert.match(found.Problem, problem);
   return found;
 }
 
-const passes = (report: Report, check: string): void =>
+const passes = (report: DoctorReport, check: string): void =>
   assert.ok(report.Passed.includes(check), `${check} has not passed in ${JSON.stringify(report)}`);
 
 async function single(t: TestContext, options: TestAgentOptions = {}) {
@@ -135,7 +135,7 @@ test("`doctor` reports a certificate that expires soon, unless it will be renewe
   let held: CertificateExpiry[] = [];
   const tls = { expiries: () => held } as unknown as AgentTls;
   const { running } = await single(t, { platform: { tls } });
-  const after = (kind: "cert" | "ca", file: string, days: number): Promise<Report> => {
+  const after = (kind: "cert" | "ca", file: string, days: number): Promise<DoctorReport> => {
     held = [{ kind, file, expiresAtMs: START_MS + days * DAY_MS }];
     return examine(running);
   };
@@ -148,7 +148,7 @@ test("`doctor` reports a certificate that expires soon, unless it will be renewe
   passes(await after("cert", "", 1), "certificates");
   finding(await after("cert", "", 0), "certificates", /not been renewed/);
 
-  const managed = async (days: number): Promise<Report> => {
+  const managed = async (days: number): Promise<DoctorReport> => {
     const Certificates = [{ Kind: "cert" as const, File: "", ExpiresMs: days * DAY_MS }];
     return judge(await factsOf(t, { Managed: true, TimeMs: 0, Certificates }));
   };
@@ -364,7 +364,7 @@ test("`doctor` reports mixed versions among live members, even if the agent lack
   const ask = async (...members: [build: string, status: number][]) => {
     const listed = members.map(([build, Status], at) => ({ Name: `n${at}`, Status, Tags: { build } }));
     const { code, out } = await run("doctor -format=json", { "GET /v1/agent/members": listed });
-    return { code, report: JSON.parse(out) as Report };
+    return { code, report: JSON.parse(out) as DoctorReport };
   };
   const mixed = await ask(["1.22.0:proconsul-0.2.0", 1], ["1.22.0:proconsul-0.1.0", 1]);
   finding(mixed.report, "versions", /0\.1\.0 \(n1\), 0\.2\.0 \(n0\)/);
@@ -386,7 +386,7 @@ test("`doctor` tells builds apart by version and commit, but not by an unknown c
       return { Name: `n${at}`, Status: 1, Tags: { build: `1.22.0:proconsul-${version}` } };
     });
     const { out } = await run("doctor -format=json", { "GET /v1/agent/members": listed });
-    return (JSON.parse(out) as Report).Findings.map(({ Problem }) => Problem).join();
+    return (JSON.parse(out) as DoctorReport).Findings.map(({ Problem }) => Problem).join();
   };
   assert.match(await problems("0.2.0", "0.3.0-dev+1a2b3c4d"), /0\.2\.0 \(n0\), 0\.3\.0-dev\+1a2b3c4d \(n1\)/);
   assert.match(await problems("0.3.0-dev+1a2b3c4d", "0.3.0-dev+5e6f7a8b"), /different versions/);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import type { Report } from "../../../src/doctor/build-report.ts";
+import type { DoctorReport } from "../../../src/doctor/build-report.ts";
 import { fingerprintOf, losesBackup, parseRecovery } from "../../../src/features/setup/rebuild/recovery-file.ts";
 import { KEY_A, KEY_B } from "../backup/support.ts";
 import { Machine } from "./machines.ts";
@@ -41,7 +41,7 @@ test("`doctor` leads back to the archive and its key, and saving does not replac
   };
   const status = async () => (await s1.api("GET", "operator/backup", token)).json;
   const findings = async () =>
-    (JSON.parse((await type("proconsul doctor -format=json")).out) as Report).Findings.filter(({ Check }) =>
+    (JSON.parse((await type("proconsul doctor -format=json")).out) as DoctorReport).Findings.filter(({ Check }) =>
       ["backup", "recovery-file"].includes(Check),
     );
   mkdirSync(`${dir}/archive`);

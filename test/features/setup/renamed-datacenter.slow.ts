@@ -2,22 +2,22 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import type { Report } from "../../../src/doctor/build-report.ts";
+import type { DoctorReport } from "../../../src/doctor/build-report.ts";
 import { firstServer, Machine } from "./machines.ts";
 
 const type = (machine: Machine, token: string, line: string) =>
   machine.run(line.split(" ").slice(1), { env: { CONSUL_HTTP_TOKEN: token } });
 
-async function findings(machine: Machine, token: string): Promise<Report["Findings"]> {
+async function findings(machine: Machine, token: string): Promise<DoctorReport["Findings"]> {
   const { out } = await type(machine, token, `proconsul doctor -format=json -data-dir=${machine.dataDir}`);
-  return out === "" ? [] : (JSON.parse(out) as Report).Findings;
+  return out === "" ? [] : (JSON.parse(out) as DoctorReport).Findings;
 }
 
 /** Returns the only critical finding. */
-async function renamed(machine: Machine, token: string, ...flags: string[]): Promise<Report["Findings"][number]> {
+async function renamed(machine: Machine, token: string, ...flags: string[]): Promise<DoctorReport["Findings"][number]> {
   await machine.stop();
   machine.start([`-config-dir=${machine.configDir}`, ...flags]);
-  let found: Report["Findings"] = [];
+  let found: DoctorReport["Findings"] = [];
   await machine.until("doctor finds something", async () => {
     found = (await findings(machine, token)).filter(({ Severity }) => Severity === "critical");
     return found.length > 0;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { type ClientRequest, Transport } from "../../../src/client/transport.ts";
 import { LOCK_KEY } from "../../../src/features/stack/lock.ts";
 import { requireReviewed, reviewOf } from "../../../src/features/stack/saved-plan.ts";
-import type { Body, Wanted } from "../../../src/features/stack/types.ts";
+import type { RecordBody, WantedRecord } from "../../../src/features/stack/types.ts";
 import {
   applied,
   assertNothingToDo,
@@ -35,19 +35,19 @@ async function expireLock(api: Transport): Promise<void> {
   if (lock) await api.write("PUT", `session/destroy/${lock.Session}`);
 }
 
-const entry = (Kind: string, Name: string, fields: Body): Wanted => ({
+const entry = (Kind: string, Name: string, fields: RecordBody): WantedRecord => ({
   kind: "config",
   name: `${Kind}/${Name}`,
   body: { Kind, Name, ...fields },
   place: { path: `config/${Name}-${Kind}.hcl`, line: 1 },
 });
-const key = (name: string, value: string): Wanted => ({
+const key = (name: string, value: string): WantedRecord => ({
   kind: "key",
   name,
   body: { Value: btoa(value) },
   place: { path: `keys/${name}`, line: 0 },
 });
-const routed = (Protocol: string, subset: string): Wanted[] => [
+const routed = (Protocol: string, subset: string): WantedRecord[] => [
   entry("service-router", "web", { Routes: [{ Destination: { Service: "api" } }] }),
   entry("service-splitter", "api", { Splits: [{ Weight: 100, ServiceSubset: subset }] }),
   entry("service-resolver", "api", { Subsets: { [subset]: { OnlyPassing: true } } }),
@@ -81,7 +81,7 @@ test("a renamed subset removes no route, and a new protocol says which routes it
 
 test("a gateway's TCP listener never has a service of another protocol, which Consul would refuse", async (t) => {
   const api = await datacenter(t);
-  const behind = (Protocol: string): Wanted[] => [
+  const behind = (Protocol: string): WantedRecord[] => [
     entry("service-defaults", "pay", { Protocol }),
     entry("ingress-gateway", "in", { Listeners: [{ Port: 80, Protocol, Services: [{ Name: "pay" }] }] }),
   ];
@@ -95,7 +95,7 @@ test("a gateway's TCP listener never has a service of another protocol, which Co
 
 test("a plan names the callers that lose their intention", async (t) => {
   const api = await datacenter(t);
-  const to = (sources: Record<string, string>): Wanted[] => [
+  const to = (sources: Record<string, string>): WantedRecord[] => [
     entry("service-intentions", "db", { Sources: Object.entries(sources).map(([Name, Action]) => ({ Name, Action })) }),
   ];
   await applied(api, stackOf(to({ a: "allow", b: "allow", c: "allow", d: "deny" })));
@@ -109,7 +109,7 @@ test("a plan names the callers that lose their intention", async (t) => {
 test("a URL that another agent checks is not taken for deleted", async (t) => {
   const api = await datacenter(t);
   const place = { path: "services/pay.hcl", line: 1 };
-  const url: Wanted = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "http://127.0.0.1:1" }, place };
+  const url: WantedRecord = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "http://127.0.0.1:1" }, place };
   // As the agents of 0.7.0 do, this one keeps every URL.
   const toOld = (request: ClientRequest) =>
     api.send({ ...request, query: { ...request.query, "prefer-servers": undefined } });
@@ -129,7 +129,7 @@ test("a URL that another agent checks is not taken for deleted", async (t) => {
 test("a URL is the datacenter's, and is dumped as a URL", async (t) => {
   const api = await datacenter(t);
   const place = { path: "services/pay.hcl", line: 1 };
-  const url: Wanted = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "https://pay.invalid" }, place };
+  const url: WantedRecord = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "https://pay.invalid" }, place };
   const nodes = async () => (await api.read<{ Node: string }[]>("catalog/service/pay")).value.map(({ Node }) => Node);
   await applied(api, stackOf([url, key("a", "1")]));
   assert.deepEqual(await nodes(), ["proconsul-urls"]);
@@ -140,11 +140,11 @@ test("a URL is the datacenter's, and is dumped as a URL", async (t) => {
   assert.deepEqual(await nodes(), []);
 });
 
-const granting = (policy: string, role: string): Wanted[] => [
+const granting = (policy: string, role: string): WantedRecord[] => [
   { kind: "policy", name: policy, body: { Rules: 'acl = "read"' }, place: { path: policy, line: 0 } },
   { kind: "role", name: role, body: { Policies: [{ Name: policy }] }, place: { path: role, line: 0 } },
 ];
-const PAIRS: [string, Wanted[], Wanted[]][] = [
+const PAIRS: [string, WantedRecord[], WantedRecord[]][] = [
   ["random stacks", randomRecords(3), randomRecords(4)],
   ["a new protocol and a new subset", routed("http", "v1"), routed("grpc", "v2")],
   ["a renamed policy and role", granting("old", "dev"), granting("new", "ops")],
@@ -227,7 +227,7 @@ test("a node stays if others have a service on it, and a check keeps its status"
   const api = await datacenter(t);
   const place = { path: "services/db.hcl", line: 1 };
   const Checks = [{ CheckID: "up", Name: "up" }];
-  const db = (Port: number): Wanted[] => [
+  const db = (Port: number): WantedRecord[] => [
     { kind: "node", name: "n", body: { Address: "10.0.0.1" }, place },
     { kind: "service", name: "n/db", body: { Node: "n", Service: { ID: "db", Service: "db", Port }, Checks }, place },
   ];
@@ -241,7 +241,7 @@ test("a node stays if others have a service on it, and a check keeps its status"
     { Node: "n", SkipNodeUpdate: true, Service: { Service: "other" }, Check },
   );
   await applied(api, stackOf(db(2)));
-  assert.equal((await api.read<Body[]>("health/checks/db")).value[0]!["Status"], "passing");
+  assert.equal((await api.read<RecordBody[]>("health/checks/db")).value[0]!["Status"], "passing");
   await applied(api, stackOf([]));
-  assert.deepEqual(Object.keys((await api.read<{ Services: Body }>("catalog/node/n")).value.Services), ["other"]);
+  assert.deepEqual(Object.keys((await api.read<{ Services: RecordBody }>("catalog/node/n")).value.Services), ["other"]);
 });

@@ -9,7 +9,7 @@ import { readFolder } from "../../../src/features/stack/folder/read.ts";
 import { filesOf } from "../../../src/features/stack/folder/write.ts";
 import { hasWork, makePlan, type Planned } from "../../../src/features/stack/plan.ts";
 import { readState } from "../../../src/features/stack/state.ts";
-import { idOf, type Stack, type Wanted } from "../../../src/features/stack/types.ts";
+import { idOf, type Stack, type WantedRecord } from "../../../src/features/stack/types.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { randomRecords } from "./random-stacks.ts";
 
@@ -26,7 +26,7 @@ export async function datacenter(t: TestContext): Promise<Transport> {
   return agent.transport;
 }
 
-export const stackOf = (records: readonly Wanted[], name = "infra"): Stack => ({ name, env: "", records });
+export const stackOf = (records: readonly WantedRecord[], name = "infra"): Stack => ({ name, env: "", records });
 
 const applierOf = (api: Transport) => ({ api, startAgent: startMemoryAgent, tick, clock, lockWaitMs: 120_000 });
 

@@ -3,14 +3,14 @@ import { describe, test, type TestContext } from "node:test";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { type ClientFetch, Transport } from "../../../src/client/transport.ts";
 import { addImpact } from "../../../src/features/stack/impact/index.ts";
-import type { Body, Change } from "../../../src/features/stack/types.ts";
+import type { RecordBody, PlannedChange } from "../../../src/features/stack/types.ts";
 import { eventually } from "../../support/eventually.ts";
 import { change, planOf } from "./plans.ts";
 
 const ROOT = "11111111-2222-4333-8444-555555555555";
 const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: ROOT } };
 
-async function start(t: TestContext, entries: readonly Body[] = [], config: Body = { acl }) {
+async function start(t: TestContext, entries: readonly RecordBody[] = [], config: RecordBody = { acl }) {
   const agent = await startTestAgent({ config });
   t.after(() => agent.close());
   const transport = new Transport({ fetch: agent.fetch, token: ROOT });
@@ -24,7 +24,7 @@ type Live = Awaited<ReturnType<typeof start>>;
 interface Options {
   token?: string;
   /** The entries before the plan. */
-  entries?: readonly Body[];
+  entries?: readonly RecordBody[];
   /** Answers in the live agent's place. */
   answer?: (path: string) => Response | undefined;
 }
@@ -32,7 +32,7 @@ interface Options {
 async function impactOf(
   t: TestContext,
   live: Live,
-  changes: Change[],
+  changes: PlannedChange[],
   { token = ROOT, entries = [], answer }: Options = {},
 ) {
   const requests: string[] = [];
@@ -57,7 +57,7 @@ async function impactOf(
   return { plan, notes: changes.map(({ notes }) => notes), requests };
 }
 
-async function tokenWith(live: Live, Name: string, Rules: string, more: Body = {}) {
+async function tokenWith(live: Live, Name: string, Rules: string, more: RecordBody = {}) {
   await live.put("acl/policy", { Name, Rules });
   return (await live.put("acl/token", { Policies: [{ Name }], ...more })).SecretID;
 }
@@ -92,7 +92,7 @@ describe("a plan's impact on routes", () => {
     ],
   });
   const redirect = (Name: string, Service: string) => ({ Kind: "service-resolver", Name, Redirect: { Service } });
-  const entry = (before: Body | null, after: Body | null) =>
+  const entry = (before: RecordBody | null, after: RecordBody | null) =>
     change("config", `${(before ?? after)!["Kind"]}/${(before ?? after)!["Name"]}`, before, after);
   const instance = (v: string, Status = "passing", Node = `n-${v}`) => ({
     Node,
@@ -100,7 +100,7 @@ describe("a plan's impact on routes", () => {
     Service: { ID: v, Service: "api", Meta: { v } },
     Checks: [{ CheckID: v, Name: v, ServiceID: v, Status }],
   });
-  async function liveWith(t: TestContext, ...instances: Body[]) {
+  async function liveWith(t: TestContext, ...instances: RecordBody[]) {
     const live = await start(t);
     for (const each of instances) await live.put("catalog/register", each);
     return live;
@@ -129,7 +129,7 @@ describe("a plan's impact on routes", () => {
 
   test("names a broken route only if it gets worse", async (t) => {
     const live = await liveWith(t, instance("v1"));
-    const from = async (before: Body) =>
+    const from = async (before: RecordBody) =>
       (await impactOf(t, live, [entry(before, splitter(10))], { entries: [...entries, before] })).notes;
     assert.deepEqual(await from(splitter(50)), [[]]);
     assert.deepEqual(await from({ ...splitter(10), Meta: { a: "b" } }), [[]]);
@@ -139,7 +139,7 @@ describe("a plan's impact on routes", () => {
   test("names the service, node or URL that a route needs", async (t) => {
     const v2 = instance("v2");
     const live = await liveWith(t, instance("v1"), v2);
-    const notesOf = async (...changes: Change[]) =>
+    const notesOf = async (...changes: PlannedChange[]) =>
       (await impactOf(t, live, changes, { entries: [...entries, splitter(10)] })).notes;
     assert.deepEqual(await notesOf(change("service", "n-v2/v2", v2, null)), [[allFail]]);
     assert.deepEqual(await notesOf(change("node", "n-v2", { Address: "127.0.0.1" }, null)), [[allFail]]);
@@ -206,7 +206,7 @@ describe("a plan's impact on routes", () => {
 
 describe("a plan's impact on tokens", () => {
   const reports = (level: string) => `key_prefix "reports/" { policy = "${level}" }`;
-  const policy = (name: string, before: string | null, after: string | null, more: Partial<Change> = {}) =>
+  const policy = (name: string, before: string | null, after: string | null, more: Partial<PlannedChange> = {}) =>
     change("policy", name, before === null ? null : { Rules: before }, after === null ? null : { Rules: after }, more);
   const deployer = 'acl = "write"\nkey_prefix "proconsul/stacks/" { policy = "write" }';
 
@@ -256,7 +256,8 @@ describe("a plan's impact on tokens", () => {
   test("stops if the token of the run loses what apply needs", async (t) => {
     const live = await start(t);
     const token = await tokenWith(live, "ci", deployer);
-    const stopsOf = async (...changes: Change[]) => (await impactOf(t, live, changes, { token })).plan.stops.join("\n");
+    const stopsOf = async (...changes: PlannedChange[]) =>
+      (await impactOf(t, live, changes, { token })).plan.stops.join("\n");
     const renamed = await stopsOf(policy("ci", deployer, null), policy("deploy", null, deployer));
     assert.match(
       renamed,
@@ -312,7 +313,7 @@ describe("a plan's impact on tokens", () => {
 });
 
 describe("a plan's changes by hand", () => {
-  const byHand = (kind: Change["kind"], name: string) =>
+  const byHand = (kind: PlannedChange["kind"], name: string) =>
     change(kind, name, {}, { Kind: "service-defaults", Name: "api" }, { isChangedByHand: true });
   const ana = /^Last changed by "Ana" from 127\.0\.0\.1 at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/;
 
@@ -335,7 +336,7 @@ describe("a plan's changes by hand", () => {
       service: "n/s",
       url: "s",
     };
-    const changes = Object.entries(names).map(([kind, name]) => byHand(kind as Change["kind"], name));
+    const changes = Object.entries(names).map(([kind, name]) => byHand(kind as PlannedChange["kind"], name));
     const onlyChecks = change("service", "n/s", { Checks: [1] }, { Checks: [2] }, { isChangedByHand: true });
     for (const notes of (await impactOf(t, live, changes)).notes) assert.match(notes.join(), ana);
     assert.deepEqual((await impactOf(t, live, [onlyChecks])).notes, [[]]);

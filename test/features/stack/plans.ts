@@ -1,13 +1,13 @@
 // Plans that are written by hand, for the tests of reports and of their impact.
-import type { Body, Change, Kind, StackPlan } from "../../../src/features/stack/types.ts";
+import type { RecordBody, PlannedChange, RecordKindName, StackPlan } from "../../../src/features/stack/types.ts";
 
 export const change = (
-  kind: Kind,
+  kind: RecordKindName,
   name: string,
-  before: Body | null,
-  after: Body | null,
-  more: Partial<Change> = {},
-): Change => ({
+  before: RecordBody | null,
+  after: RecordBody | null,
+  more: Partial<PlannedChange> = {},
+): PlannedChange => ({
   kind,
   name,
   action: before === null ? "add" : after === null ? "delete" : "change",
@@ -20,7 +20,7 @@ export const change = (
   ...more,
 });
 
-export const planOf = (changes: Change[]): StackPlan => ({
+export const planOf = (changes: PlannedChange[]): StackPlan => ({
   stack: "infra",
   env: "",
   datacenter: "dc1",

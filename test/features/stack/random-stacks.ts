@@ -1,6 +1,11 @@
 // Seeded random stacks that a server accepts. They draw on few names, so any two of them overlap and conflict.
 import { generateKeyPairSync } from "node:crypto";
-import { bindingRuleName, type Body, type Kind, type Wanted } from "../../../src/features/stack/types.ts";
+import {
+  bindingRuleName,
+  type RecordBody,
+  type RecordKindName,
+  type WantedRecord,
+} from "../../../src/features/stack/types.ts";
 import { Random } from "../../../src/util/random.ts";
 
 const KEYS = ["a", "a/b", "a/", "A/b", "flags/ü 1", "flags/x.json", "q?#%", "con"];
@@ -11,14 +16,14 @@ const PUBLIC_KEY = generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.
 const SERVICES = ["web", "api", "db"];
 
 /** @param isOld leaves out what Consul 1.7 lacks. */
-export function randomRecords(seed: number, isOld = false): Wanted[] {
+export function randomRecords(seed: number, isOld = false): WantedRecord[] {
   const random = new Random(seed);
   const pick = <T>(all: readonly T[]): T => all[random.below(all.length)]!;
   const some = <T>(all: readonly T[]): T[] => all.filter(() => random.below(2) === 0);
-  const records: Wanted[] = [];
-  const add = (kind: Kind, name: string, body: Body): void =>
+  const records: WantedRecord[] = [];
+  const add = (kind: RecordKindName, name: string, body: RecordBody): void =>
     void records.push({ kind, name, body, place: { path: `${kind}/${name}`, line: 0 } });
-  const entry = (Kind: string, Name: string, fields: Body): void =>
+  const entry = (Kind: string, Name: string, fields: RecordBody): void =>
     add("config", `${Kind}/${Name}`, { Kind, Name, ...fields });
 
   for (const key of some(KEYS))

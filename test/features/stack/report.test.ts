@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { problemLines, report } from "../../../src/features/stack/report/index.ts";
 import { progressOf, usesColour } from "../../../src/features/stack/report/progress.ts";
-import type { Change, StackPlan } from "../../../src/features/stack/types.ts";
+import type { PlannedChange, StackPlan } from "../../../src/features/stack/types.ts";
 import { encodeBase64 } from "../../../src/util/base64.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { parseJson } from "../../../src/util/json.ts";
@@ -10,11 +10,15 @@ import { change, planOf } from "./plans.ts";
 
 const value = (content: string | Uint8Array | null) =>
   content === null ? null : { Value: encodeBase64(typeof content === "string" ? utf8(content) : content) };
-const key = (name: string, before: Parameters<typeof value>[0], after: typeof before, more: Partial<Change> = {}) =>
-  change("key", name, value(before), value(after), more);
+const key = (
+  name: string,
+  before: Parameters<typeof value>[0],
+  after: typeof before,
+  more: Partial<PlannedChange> = {},
+) => change("key", name, value(before), value(after), more);
 const as = (format: "text" | "markdown" | "json", plan: StackPlan) => report(plan, { format, colour: false });
-const lines = (...changes: Change[]) => as("text", planOf(changes)).split("\n").slice(0, -1);
-const many = (amount: number, make: (name: string) => Change) =>
+const lines = (...changes: PlannedChange[]) => as("text", planOf(changes)).split("\n").slice(0, -1);
+const many = (amount: number, make: (name: string) => PlannedChange) =>
   Array.from({ length: amount }, (_, at) => make(`k${at}`));
 
 describe("a plan's report", () => {

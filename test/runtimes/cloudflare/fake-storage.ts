@@ -1,12 +1,12 @@
 // Durable Object storage on `node:sqlite`, which all three runtimes have, for testing storage code without workerd.
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
-import type { ObjectStorage, SqlCursor, SqlStorage, SqlValue } from "../../../runtimes/cloudflare/object-state.ts";
+import type { DurableStorage, SqlCursor, SqlStorage, SqlValue } from "../../../runtimes/cloudflare/object-state.ts";
 
 /** The size limit of a value in production. The local runtime allows twice as much. */
 const VALUE_BYTES_MAX = 2_000_000;
 
 /** One object's storage, in memory. */
-export class FakeStorage implements ObjectStorage {
+export class FakeStorage implements DurableStorage {
   readonly database: DatabaseSync = new DatabaseSync(":memory:");
   readonly sql: SqlStorage;
   alarm: number | null = null;

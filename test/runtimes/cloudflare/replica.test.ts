@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { ObjectNamespace } from "../../../runtimes/cloudflare/object-state.ts";
 import { nearestRegion } from "../../../runtimes/cloudflare/regions.ts";
-import { type Kept, IDLE_MS, RegionReplica } from "../../../runtimes/cloudflare/replica/replica.ts";
-import type { Link, LinkListener } from "../../../runtimes/cloudflare/replica/replica-link.ts";
+import { type CachedRegionAnswer, IDLE_MS, RegionReplica } from "../../../runtimes/cloudflare/replica/replica.ts";
+import type { ReplicaConnection, LinkListener } from "../../../runtimes/cloudflare/replica/replica-link.ts";
 import {
   ALL,
   AS_IT_WAS,
@@ -116,7 +116,7 @@ class World {
   asks: ReplicaAsk[] = [];
   canConnect = true;
   opened = 0;
-  link: (Link & { heardAtMs: number }) | null = null;
+  link: (ReplicaConnection & { heardAtMs: number }) | null = null;
   #listener: LinkListener | null = null;
 
   constructor(ageMaxMs = Infinity) {
@@ -173,7 +173,7 @@ class World {
   }
 }
 
-const valueOf = ({ body }: Kept): string => text(body);
+const valueOf = ({ body }: CachedRegionAnswer): string => text(body);
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 
 test("a replica stores identical bodies once, and frees them after their last use", () => {

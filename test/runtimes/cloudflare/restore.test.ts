@@ -1,6 +1,6 @@
 // A restore into an object's SQLite streams, and is atomic. bench/worker-restore.ts measures its memory in workerd.
 import assert from "node:assert/strict";
-import type { ObjectStorage, SqlValue } from "../../../runtimes/cloudflare/object-state.ts";
+import type { DurableStorage, SqlValue } from "../../../runtimes/cloudflare/object-state.ts";
 import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
 import { createTables, first } from "../../../runtimes/cloudflare/storage/schema.ts";
@@ -25,7 +25,7 @@ const test = testWith({
   },
 });
 
-async function start(storage: Pick<ObjectStorage, "sql" | "transactionSync">): Promise<TestAgent> {
+async function start(storage: Pick<DurableStorage, "sql" | "transactionSync">): Promise<TestAgent> {
   createTables(storage.sql);
   const log = new SqlLogStore(storage);
   const blobs = new SqlBlobs(storage);

@@ -1,6 +1,6 @@
 // An agent on an object's storage and a virtual clock, which a test can evict and wake.
 import assert from "node:assert/strict";
-import type { ObjectStorage } from "../../../runtimes/cloudflare/object-state.ts";
+import type { DurableStorage } from "../../../runtimes/cloudflare/object-state.ts";
 import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
 import { createTables } from "../../../runtimes/cloudflare/storage/schema.ts";
@@ -37,7 +37,7 @@ export class Sleeper {
   async #start(): Promise<TestAgent> {
     const instance = ++this.#instances;
     const startMs = this.wallMs;
-    const storage: Pick<ObjectStorage, "sql" | "transactionSync"> = {
+    const storage: Pick<DurableStorage, "sql" | "transactionSync"> = {
       sql: {
         exec: (query, ...bindings) => {
           assert.equal(instance, this.#instances, "an evicted instance does nothing");

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { weakSecretsOf } from "../../../runtimes/cloudflare/weak-secrets.ts";
 import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
-import type { Report } from "../../../src/doctor/build-report.ts";
+import type { DoctorReport } from "../../../src/doctor/build-report.ts";
 import { noise } from "../../support/noise.ts";
 import type { Step } from "../../system/conformance/scenario.ts";
 import { runHere } from "./command-line.ts";
@@ -19,7 +19,7 @@ test("a secret is weak if it is short or repetitive", () => {
 });
 
 test("`doctor` names each weak secret of a Worker, and passes once they are replaced", async (t) => {
-  const examine = async (bindings: Record<string, string>): Promise<Report> => {
+  const examine = async (bindings: Record<string, string>): Promise<DoctorReport> => {
     const worker = await LocalWorker.start({ code: await bundle(), bindings });
     t.after(() => worker.stop());
     const step = { env: { CONSUL_HTTP_TOKEN: bindings.PROCONSUL_TOKEN } } as unknown as Step;

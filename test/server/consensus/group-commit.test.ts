@@ -5,7 +5,7 @@ import { Timers } from "../../../src/host/timers.ts";
 import type { LogBatch } from "../../../src/platform.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import type { Entry, Message, RaftLimits } from "../../../src/raft/types.ts";
-import type { Proposal } from "../../../src/server/consensus/consensus-host.ts";
+import type { PendingProposal } from "../../../src/server/consensus/consensus-host.ts";
 import { Consensus } from "../../../src/server/consensus/consensus.ts";
 import type { OperationalError } from "../../../src/types/error.ts";
 import { VirtualClock } from "../../host/virtual-clock.ts";
@@ -71,7 +71,7 @@ class Host {
   }
 
   propose(text: string): void {
-    const proposal: Proposal = {
+    const proposal: PendingProposal = {
       data: new TextEncoder().encode(text),
       failed: (error) => this.failures.push(error),
     };

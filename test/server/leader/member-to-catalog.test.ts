@@ -1,12 +1,12 @@
 // Table-driven tests of reconciliation, which maps a LAN member and the store to a catalog command, or to none.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { absentMembers, type Member, reconcileMember } from "../../../src/server/leader/member-to-catalog.ts";
+import { absentMembers, type PoolMember, reconcileMember } from "../../../src/server/leader/member-to-catalog.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { toUserMap } from "../../../src/util/user-map.ts";
 
-const client: Member = {
+const client: PoolMember = {
   name: "c1",
   id: "00000001-1111-1111-1111-111111111111",
   address: "10.0.0.1",
@@ -14,7 +14,7 @@ const client: Member = {
   status: "alive",
   server: null,
 };
-const server: Member = {
+const server: PoolMember = {
   ...client,
   name: "s1",
   id: "00000002-1111-1111-1111-111111111111",
@@ -22,7 +22,7 @@ const server: Member = {
 };
 
 /** A store after reconciling these members in order. */
-function storeAfter(...members: Member[]): StateStore {
+function storeAfter(...members: PoolMember[]): StateStore {
   const state = new StateStore();
   let index = 0;
   for (const member of members) {
@@ -86,7 +86,7 @@ test("the leader updates the catalog when an alive member changes", () => {
 });
 
 test("the leader marks a failed member critical once, and passing after recovery", () => {
-  const failed: Member = { ...client, status: "failed" };
+  const failed: PoolMember = { ...client, status: "failed" };
   const state = storeAfter(client, failed);
   assert.equal(health(state, "c1"), "critical");
   assert.equal(reconcileMember(failed, state), null);

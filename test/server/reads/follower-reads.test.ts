@@ -14,7 +14,7 @@ import { Blocking } from "../../../src/server/reads/blocking-queries.ts";
 import { FollowerReads } from "../../../src/server/reads/follower-reads.ts";
 import { ReadCache } from "../../../src/server/reads/read-cache.ts";
 import { StateStore } from "../../../src/state/store.ts";
-import { Watches } from "../../../src/state/topic-waiters.ts";
+import { StoreWaiters } from "../../../src/state/topic-waiters.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";
@@ -31,7 +31,7 @@ class Follower {
   readonly clock = new VirtualClock();
   readonly timers = new Timers(this.clock);
   readonly state = new StateStore();
-  readonly watches = new Watches();
+  readonly watches = new StoreWaiters();
   readonly cache = new ReadCache(this.watches, 16);
   readonly random = new Random(1);
   readonly sure = false;

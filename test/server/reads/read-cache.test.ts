@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { QueryEndpoint } from "../../../src/endpoint/endpoint.ts";
 import { ReadCache } from "../../../src/server/reads/read-cache.ts";
 import { StateStore } from "../../../src/state/store.ts";
-import { Watches } from "../../../src/state/topic-waiters.ts";
+import { StoreWaiters } from "../../../src/state/topic-waiters.ts";
 
 /** Answers get a quarter of it. */
 const LIMITS = { cacheBytes: 64 * 1024 * 1024 };
@@ -20,7 +20,7 @@ test("the read cache holds many short answers, but only a few long lists", () =>
     [0, 512, 1024],
     [1600, 4, 12],
   ] as const) {
-    const watches = new Watches();
+    const watches = new StoreWaiters();
     const cache = new ReadCache(watches, 1024, LIMITS);
     const records = Array.from({ length }, () => 0);
     for (let number = 0; number < 3000; number++) cache.run(state, giving(records), number);
@@ -33,7 +33,7 @@ test("the read cache limits the memory that large values use", () => {
   const state = new StateStore();
   const entry = { Key: "k", Value: new Uint8Array(512 * 1024) };
   for (const value of [entry, [entry]]) {
-    const watches = new Watches();
+    const watches = new StoreWaiters();
     const cache = new ReadCache(watches, 1024, LIMITS);
     for (let number = 0; number < 3000; number++) cache.run(state, giving(value), number);
     assert.ok(watches.size <= 64, `${watches.size} answers of 512 KiB`);
@@ -42,7 +42,7 @@ test("the read cache limits the memory that large values use", () => {
 
 test("a scan of single rows evicts no answer, and a row that is read twice is cached", () => {
   const state = new StateStore();
-  const cache = new ReadCache(new Watches(), 4096, LIMITS);
+  const cache = new ReadCache(new StoreWaiters(), 4096, LIMITS);
   const row = { ...giving(null), readsOneRow: () => true };
   const list = cache.run(state, giving([]), -1);
   for (let number = 0; number < 20_000; number++) cache.run(state, row, number);

@@ -2,7 +2,7 @@
 // has for that moment, or fail.
 import { Archive, childrenOf } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { ArchiveDamaged } from "../../../src/features/backup/archive/format.ts";
-import { type Claim, holesIn } from "../../../src/features/backup/archive/chain-runs.ts";
+import { type BackupClaim, holesIn } from "../../../src/features/backup/archive/chain-runs.ts";
 import { verify } from "../../../src/features/backup/archive/proof.ts";
 import { replay, type Replayed } from "../../../src/features/backup/archive/rebuild-at-moment.ts";
 import { expire } from "../../../src/features/backup/archive/retention.ts";
@@ -57,7 +57,7 @@ export class Ruins {
     const random = this.#random;
     const { timeline, survey: found } = whole;
     const newest = whole.store.lastIndex;
-    const claim: Claim = { timeline, storedIndex: newest, isHere: true };
+    const claim: BackupClaim = { timeline, storedIndex: newest, isHere: true };
     const { atMs } = pick(random, this.#commands);
     const time = { atMs: atMs + pick(random, [-1, 0, 0, 500, 3_600_000]) };
     const byTime = await this.#restore(intact.archive(), time, claim);
@@ -96,7 +96,7 @@ export class Ruins {
   async #restore(
     archive: Archive,
     at: Moment | undefined,
-    claim: Claim | undefined,
+    claim: BackupClaim | undefined,
     timeline?: string,
   ): Promise<Replayed | null> {
     const replayed = await replay(archive, { at, claim, timeline }).catch(nullIfRefused);

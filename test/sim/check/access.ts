@@ -3,11 +3,13 @@
 // - Writes and reads that are not stale are refused one second after a revocation commits, at every agent.
 // - A server decides stale reads and its own /v1/agent routes from its store, and refuses as soon as it has applied the
 //   revocation. There is no time limit while it is cut off. A restart brings back nothing that its log revokes.
-// - A client agent is at most its time to live behind the slowest server. `extend-cache` lifts that limit during faults.
-// In calm times, grants and revocations hold at every server within a second, and at client agents one time to live later.
+// - A client agent is at most its time to live behind the slowest server. `extend-cache` lifts that limit during
+//   faults.
+// In calm times, grants and revocations hold at every server within a second, and at client agents one time to live
+// later.
 import type { Server } from "../../../src/server/server.ts";
 import type { StateStore } from "../../../src/state/store.ts";
-import type { AclToken } from "../../../src/types/acl.ts";
+import type { StoredToken } from "../../../src/types/acl.ts";
 import type { AclSettings } from "../acl-settings.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { Checker } from "../types.ts";
@@ -156,5 +158,5 @@ export class Access implements Checker {
 }
 
 /** The workload's rules never deny, so their text is a model that needs none of the product's rule code. */
-const rulesOf = (state: StateStore, { Policies = [] }: AclToken): string =>
+const rulesOf = (state: StateStore, { Policies = [] }: StoredToken): string =>
   Policies.map(({ ID }) => state.aclPolicy(ID).value?.Rules ?? "").join("\n");

@@ -1,6 +1,6 @@
 // Judges invitations, by what the machines were told and by the tokens in the committed log.
-import type { Welcome } from "../../../src/features/setup/join-and-renew-calls.ts";
-import type { AclToken } from "../../../src/types/acl.ts";
+import type { JoinReply } from "../../../src/features/setup/join-and-renew-calls.ts";
+import type { StoredToken } from "../../../src/types/acl.ts";
 import type { ShownInvitation } from "../../../src/types/invitation.ts";
 import type { Committed, Reference } from "../check/reference.ts";
 import type { Checker } from "../types.ts";
@@ -25,7 +25,7 @@ export interface Issued {
 
 /** One run of `init -join`. */
 export interface Attempt {
-  readonly welcomed: (welcome: Welcome) => void;
+  readonly welcomed: (welcome: JoinReply) => void;
   ended(ending: Ending): void;
 }
 
@@ -94,7 +94,7 @@ export class Ledger implements Checker {
     const world = this.#world;
     for (const { table, before, after } of changes) {
       if (table !== "aclTokens" || before !== null) continue;
-      const { Description, SecretID } = after as AclToken;
+      const { Description, SecretID } = after as StoredToken;
       const [, node = "", id = ""] = /^Agent token of node "(.*)", from invitation (.*)$/.exec(Description) ?? [];
       const issued = this.#issued.get(id);
       if (issued === undefined) continue;

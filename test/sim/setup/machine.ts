@@ -3,7 +3,7 @@ import type { Installer } from "../../../src/cli/io.ts";
 import { decode } from "../../../src/codec/value.ts";
 import { type AgentConfig, buildConfig } from "../../../src/config/agent-config.ts";
 import type { ConfigSource } from "../../../src/config/merge.ts";
-import type { Welcome } from "../../../src/features/setup/join-and-renew-calls.ts";
+import type { JoinReply } from "../../../src/features/setup/join-and-renew-calls.ts";
 import { FILES, secretSettings } from "../../../src/features/setup/init-files.ts";
 import { AGENT_FILE, initialize } from "../../../src/features/setup/init/initialize.ts";
 import { parseInvitation } from "../../../src/features/setup/invitation-text.ts";
@@ -52,7 +52,11 @@ export class Machine {
    * @param invitation null bootstraps the datacenter
    * @param welcomed gets each welcome that arrives, even if the process is killed afterwards
    */
-  init(invitation: string | null, killedAfterMs: number | null, welcomed: (welcome: Welcome) => void): Promise<Ending> {
+  init(
+    invitation: string | null,
+    killedAfterMs: number | null,
+    welcomed: (welcome: JoinReply) => void,
+  ): Promise<Ending> {
     const { agent } = this;
     const world = this.#world;
     const life = ++agent.life;
@@ -130,7 +134,7 @@ export class Machine {
     return result.config;
   }
 
-  #installer(blobs: Blobs, welcomed: (welcome: Welcome) => void): Installer {
+  #installer(blobs: Blobs, welcomed: (welcome: JoinReply) => void): Installer {
     const { agent } = this;
     const { network, setup } = this.#world;
     const files = this.#files;
@@ -168,7 +172,7 @@ export class Machine {
         return {
           async call(address, path, body, timeoutMs) {
             const reply = await network.call(agent, address, path, body, timeoutMs);
-            welcomed(decode(decodeReply(reply)) as Welcome);
+            welcomed(decode(decodeReply(reply)) as JoinReply);
             return reply;
           },
         };

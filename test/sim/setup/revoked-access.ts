@@ -7,7 +7,7 @@ import { snapshotRestoreAccess } from "../../../src/agent/actions/snapshots.ts";
 import { stateToRestore } from "../../../src/features/backup/archive/state-for-restore.ts";
 import { newRequest } from "../../../src/rpc/request.ts";
 import { StateStore } from "../../../src/state/store.ts";
-import type { AclToken } from "../../../src/types/acl.ts";
+import type { StoredToken } from "../../../src/types/acl.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { MANAGEMENT_TOKEN } from "../acl-settings.ts";
 import type { Committed, Reference } from "../check/reference.ts";
@@ -138,7 +138,7 @@ export class RevokedAccess extends Clients {
     const { state } = this.#reference;
     for (const { table, before, after } of changes) {
       if (table !== "aclTokens") continue;
-      const token = (after ?? before) as AclToken;
+      const token = (after ?? before) as StoredToken;
       if (after === null) {
         this.#deleted.add(token.SecretID);
         this.#needed.delete(token.SecretID);

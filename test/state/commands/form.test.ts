@@ -7,7 +7,7 @@ import { decode, encode } from "../../../src/codec/value.ts";
 import { checkCommand } from "../../../src/state/commands/form.ts";
 import type { Command, CommandResult } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
-import type { TxnKVVerb, TxnOutcome } from "../../../src/state/commands/txn.ts";
+import type { TxnKVVerb, StoreTxnOutcome } from "../../../src/state/commands/txn.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { PreparedQuery } from "../../../src/types/records.ts";
 import { ADDED_KV_VERBS } from "../../../src/types/txn-verbs.ts";
@@ -232,7 +232,7 @@ for (const [type, valid] of Object.entries(VALID))
     checkCommand(valid, FORMAT_VERSIONS.max);
     const result = apply(valid);
     assert.ok(result.ok && result.value !== false, JSON.stringify(result));
-    if (type === "txn") assert.equal((result.value as TxnOutcome).Errors, null);
+    if (type === "txn") assert.equal((result.value as StoreTxnOutcome).Errors, null);
     let refused = 0;
     for (const [path, value] of damaged(valid)) {
       // Encode and decode it, as if it came from another agent.

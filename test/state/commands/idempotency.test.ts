@@ -5,7 +5,7 @@ import { decode } from "../../../src/codec/value.ts";
 import { encode } from "../../../src/codec/value-encoder.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { type IdempotencyKey, KEYS_MAX } from "../../../src/state/commands/idempotency.ts";
-import type { TxnOperation } from "../../../src/state/commands/txn.ts";
+import type { StoreTxnOperation } from "../../../src/state/commands/txn.ts";
 import type { SnapshotRecord } from "../../../src/state/snapshot.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { loadRelease } from "../../system/upgrades/released.ts";
@@ -37,7 +37,7 @@ const keyOf = (id: string, startMs: number | null = NOW_MS, sequence = 0): Idemp
 
 function txn(store: StateStore, idempotency: IdempotencyKey, atMs: number, ...verbs: [string, string][]) {
   const rest = { kind: "kv", value: new Uint8Array(0), flags: 0, index: 0, session: "", by: 1 };
-  const operations = verbs.map(([verb, key]) => ({ ...rest, verb, key }) as TxnOperation);
+  const operations = verbs.map(([verb, key]) => ({ ...rest, verb, key }) as StoreTxnOperation);
   return apply(store, { type: "txn", operations, idempotency, atMs });
 }
 
@@ -191,7 +191,7 @@ test("in format 5, results, sweeps and snapshots are those of 0.7.0", async () =
       const idempotency = { ...keyOf(`s${pick(40)}`, startMs, step), owner: "a" };
       const read = { kind: "kv", verb: "get", key: "large", value: new Uint8Array(0), flags: 0, index: 0, session: "" };
       if (pick(5) === 0) both({ type: "idempotency.expire", limit: pick(4), atMs });
-      else if (seed > 1 || step < 50) both({ type: "txn", operations: [read as TxnOperation], idempotency, atMs });
+      else if (seed > 1 || step < 50) both({ type: "txn", operations: [read as StoreTxnOperation], idempotency, atMs });
       if (step === 100) stores = [copyOf(stores[1]!), released.StateStore.restore(stores[0]!.snapshot().records())];
       if (step === 150) for (const store of stores) store.restored(store.lastIndex, store.lasting());
     }

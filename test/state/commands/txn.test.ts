@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TxnOperation, TxnOutcome, TxnResult } from "../../../src/state/commands/txn.ts";
+import type { StoreTxnOperation, StoreTxnOutcome, StoreTxnResult } from "../../../src/state/commands/txn.ts";
 import { check, kv, Log, node, op, register, service, session, text } from "../fixtures.ts";
 
-function txn(log: Log, ...operations: TxnOperation[]): TxnOutcome {
-  return log.value({ type: "txn", operations }) as TxnOutcome;
+function txn(log: Log, ...operations: StoreTxnOperation[]): StoreTxnOutcome {
+  return log.value({ type: "txn", operations }) as StoreTxnOutcome;
 }
 
 /** Summarises the results. */
-function short(results: TxnResult[] | null): string[] | null {
+function short(results: StoreTxnResult[] | null): string[] | null {
   if (results === null) return null;
   return results.map((result) => {
     if ("KV" in result) return `kv ${result.KV.Key} ${text(result.KV.Value) ?? "null"} ${result.KV.ModifyIndex}`;
@@ -18,7 +18,9 @@ function short(results: TxnResult[] | null): string[] | null {
   });
 }
 
-/** Node n with service web and check c; key a = "one" (flags 7) and key held, locked by s. All written before index 10. */
+/**
+ * Node n with service web and check c; key a = "one" (flags 7) and key held, locked by s. All written before index 10.
+ */
 function filled(): Log {
   const log = new Log();
   log.value(register("n", { service: service("web"), checks: [check("c")] }));
@@ -31,7 +33,7 @@ function filled(): Log {
   return log;
 }
 
-const succeeding: [name: string, operations: TxnOperation[], results: string[]][] = [
+const succeeding: [name: string, operations: StoreTxnOperation[], results: string[]][] = [
   [
     "a set and a get, where only the get returns the value",
     [op.kv("set", "x", { value: "v" }), op.kv("get", "x")],
@@ -109,7 +111,7 @@ for (const [name, operations, results] of succeeding) {
   });
 }
 
-const failing: [operation: TxnOperation, what: string][] = [
+const failing: [operation: StoreTxnOperation, what: string][] = [
   [op.kv("cas", "a", { index: 1 }), 'failed to set key "a", index is stale'],
   [op.kv("cas", "a", { index: 0 }), 'failed to set key "a", index is stale'],
   [op.kv("delete-cas", "a", { index: 1 }), 'failed to delete key "a", index is stale'],
@@ -161,11 +163,11 @@ for (const [operation, what] of failing) {
       operations: [operation, op.kv("set", "new"), op.node("delete", node("n"))],
     });
     for (const applied of [{ result, changes, topics }, alone]) {
-      const outcome = (applied.result as { ok: true; value: TxnOutcome }).value;
+      const outcome = (applied.result as { ok: true; value: StoreTxnOutcome }).value;
       assert.equal(outcome.Results, null);
       assert.deepEqual([applied.changes, applied.topics], [[], []]);
     }
-    assert.deepEqual((alone.result as { ok: true; value: TxnOutcome }).value.Errors, [{ OpIndex: 0, What: what }]);
+    assert.deepEqual((alone.result as { ok: true; value: StoreTxnOutcome }).value.Errors, [{ OpIndex: 0, What: what }]);
     const after = [...log.store.snapshot().records()];
     assert.deepEqual(after.slice(1), before.slice(1));
   });

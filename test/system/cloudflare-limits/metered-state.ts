@@ -1,5 +1,5 @@
 // An object's state, whose storage counts rows and obeys the caps. The counts are those of workerd's own cursors.
-import type { ObjectState, ObjectStorage, SqlCursor } from "../../../runtimes/cloudflare/object-state.ts";
+import type { ObjectState, DurableStorage, SqlCursor } from "../../../runtimes/cloudflare/object-state.ts";
 import type { Account } from "./account.ts";
 
 /** At the cap, every other statement is refused, even if it would change nothing. SQLite calls them all writes. */
@@ -25,7 +25,7 @@ export function meteredState(state: ObjectState, account: Account): ObjectState 
     account.usage.alarmWrites += 1;
     await write();
   };
-  const metered: Partial<ObjectStorage> = {
+  const metered: Partial<DurableStorage> = {
     sql: replacing(storage.sql, {
       exec(query, ...bindings) {
         account.require(READ_ONLY.test(query) ? "rowsRead" : "rowsWritten");

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { configEntryFields } from "../../../src/features/mesh/config-entry/kind-fields.ts";
 import { judgedConfigEntry, readConfigEntry } from "../../../src/features/mesh/endpoints/config-entry.ts";
-import { Settings } from "../../../src/features/mesh/xds/resources/sidecar/settings.ts";
+import { SidecarSettings } from "../../../src/features/mesh/xds/resources/sidecar/settings.ts";
 import { type Leaf, OF_PROXY, ofKind, parentOf } from "../../features/mesh/xds/resources/sidecar/leaves.ts";
 import { build, type Loose } from "../../features/mesh/xds/resources/sidecar/world.ts";
 import { envoyUnavailable } from "../../support/envoy.ts";
@@ -71,9 +71,9 @@ const valuesWith = (dir: string, otherApp: number): [RegExp, unknown][] => [
 
 /** The keys that a sidecar reads from a `Config`, such as "limits.max_connections". */
 function keysOfConfig(): { own: string[]; upstream: string[] } {
-  const { value } = Settings.prototype;
+  const { value } = SidecarSettings.prototype;
   const keys = { own: new Set<string>(), upstream: new Set<string>() };
-  Settings.prototype.value = function (key) {
+  SidecarSettings.prototype.value = function (key) {
     const { problems } = this.report;
     this.report.warn(key, "");
     const [, upstream, path] = /^Proxy\.(Upstreams.*: )?Config\.(\S+)/.exec(problems.pop()!.message)!;
@@ -83,7 +83,7 @@ function keysOfConfig(): { own: string[]; upstream: string[] } {
   try {
     build({ Config: { protocol: "http" }, Upstreams: [{ DestinationName: "web", LocalBindPort: 1 }] });
   } finally {
-    Settings.prototype.value = value;
+    SidecarSettings.prototype.value = value;
   }
   return { own: [...keys.own], upstream: [...keys.upstream] };
 }

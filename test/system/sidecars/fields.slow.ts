@@ -2,7 +2,7 @@
 // A field that is new in the tables fails here until it has a case, or is listed as harmless.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import type { Field } from "../../../src/features/mesh/config-entry/field-types.ts";
+import type { EntryField } from "../../../src/features/mesh/config-entry/field-types.ts";
 import { configEntryFields } from "../../../src/features/mesh/config-entry/kind-fields.ts";
 import { readConfigEntry } from "../../../src/features/mesh/endpoints/config-entry.ts";
 import { unobeyedInEntry } from "../../../src/features/mesh/xds/resources/unobeyed.ts";
@@ -46,7 +46,7 @@ const VALUES: [RegExp, unknown][] = [
 ];
 
 /** Each field without parts, and the least entry that sets it. */
-function leavesOf({ type }: Pick<Field, "type">, path: string): [path: string, value: unknown][] {
+function leavesOf({ type }: Pick<EntryField, "type">, path: string): [path: string, value: unknown][] {
   const given = VALUES.find(([pattern]) => pattern.test(path));
   if (given !== undefined) return [[path, given[1]]];
   if (typeof type === "string")

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import type { Report } from "../../../src/doctor/build-report.ts";
+import type { DoctorReport } from "../../../src/doctor/build-report.ts";
 import { eventually, eventuallyWorks, pace } from "../../support/eventually.ts";
 import type { ServerProcess } from "../clusters/group.ts";
 import { startFirst, startSecond } from "./federation-rows.ts";
@@ -12,14 +12,14 @@ import { type Row, TOOL } from "./scene.ts";
 
 const NODE: Row["setups"] = [{ runtime: "node" }];
 
-const doctor = (agent: ServerProcess): Promise<Report> =>
+const doctor = (agent: ServerProcess): Promise<DoctorReport> =>
   new Promise((resolve, reject) => {
     execFile(process.execPath, [TOOL, "doctor", "-format=json", `-http-addr=${agent.base}`], (error, output) =>
       output === "" ? reject(error) : resolve(JSON.parse(output)),
     );
   });
 
-const speedIn = ({ Findings }: Report): string[] =>
+const speedIn = ({ Findings }: DoctorReport): string[] =>
   Findings.filter(({ Check }) => Check === "speed").map(({ Problem }) => Problem);
 
 /**

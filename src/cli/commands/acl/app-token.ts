@@ -2,7 +2,7 @@
 import type { AclArea } from "../../../client/api/acl.ts";
 import type { AclPolicy } from "../../../client/api/acl-types.ts";
 import type { FlagValues } from "../../../config/flag-parser.ts";
-import { CliError, type Command, UsageError } from "../../command.ts";
+import { CliError, type CliCommand, UsageError } from "../../command.ts";
 import { policyView } from "./policy.ts";
 import { formatted, metaFlag } from "./shared-flags.ts";
 import { tokenView } from "./token-view.ts";
@@ -11,7 +11,7 @@ import { tokenView } from "./token-view.ts";
 const NAME = /^[\w-]{1,124}$/;
 
 /** The `acl token create-app` command. */
-export const createAppToken: Command = formatted({
+export const createAppToken: CliCommand = formatted({
   name: "acl token create-app",
   synopsis: "Creates a token for an application",
   operands: "[options] NAME",

@@ -3,10 +3,10 @@ import type { AclAuthMethod, AclAuthMethodInput } from "../../../client/api/acl-
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { formatDuration } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import type { Command, Invocation } from "../../command.ts";
+import type { CliCommand, Invocation } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
 import { parseJsonText } from "../../text-input.ts";
-import type { View } from "./shared-flags.ts";
+import type { FormattedResult } from "./shared-flags.ts";
 import { action, dataFlag, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./shared-flags.ts";
 import { fieldLines, listView, metaFields, pick, section } from "./output-layout.ts";
 import { found } from "./find-record.ts";
@@ -36,7 +36,7 @@ const fieldFlags: readonly FlagSpec[] = [
 ];
 
 /** The `acl auth-method` commands. */
-export const authMethodCommands: readonly Command[] = [
+export const authMethodCommands: readonly CliCommand[] = [
   { name: "acl auth-method", synopsis: "Manages auth methods, which exchange other credentials for tokens" },
   formatted({
     name: "acl auth-method create",
@@ -126,7 +126,7 @@ async function readConfig(call: Invocation, type: string, base: Config): Promise
 }
 
 /** Shows an auth method. List entries have no `Config`. */
-function methodView(method: Omit<AclAuthMethod, "Config"> & { Config?: Config }): View {
+function methodView(method: Omit<AclAuthMethod, "Config"> & { Config?: Config }): FormattedResult {
   const { Name, Type, DisplayName, Description = "", MaxTokenTTL, TokenLocality, Config } = method;
   return {
     json: pick(

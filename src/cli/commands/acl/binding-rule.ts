@@ -1,7 +1,7 @@
 // `acl binding-rule`: https://developer.hashicorp.com/consul/commands/acl/binding-rule
 import type { AclBindingRule, AclBindingRuleInput, AclBindType } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
-import type { Command, Invocation } from "../../command.ts";
+import type { CliCommand, Invocation } from "../../command.ts";
 import {
   action,
   descriptionFlag,
@@ -10,7 +10,7 @@ import {
   metaFlag,
   noMergeFlag,
   required,
-  type View,
+  type FormattedResult,
 } from "./shared-flags.ts";
 import { variablesOf } from "./link-flags.ts";
 import { fieldLines, listView, metaFields, pick, section } from "./output-layout.ts";
@@ -35,7 +35,7 @@ const fieldFlags: readonly FlagSpec[] = [
 ];
 
 /** The `acl binding-rule` commands. */
-export const bindingRuleCommands: readonly Command[] = [
+export const bindingRuleCommands: readonly CliCommand[] = [
   { name: "acl binding-rule", synopsis: "Manages binding rules, which decide the rights of a login" },
   formatted({
     name: "acl binding-rule create",
@@ -112,7 +112,7 @@ function readRule(call: Invocation, method: string, base?: AclBindingRule): AclB
   };
 }
 
-function ruleView(rule: AclBindingRule, form?: "entry"): View {
+function ruleView(rule: AclBindingRule, form?: "entry"): FormattedResult {
   const { ID, Selector, BindVars } = rule;
   return {
     json: {

@@ -1,6 +1,6 @@
 // `acl explain`: which rule allows or refuses something. Consul has no such command.
 import type { AclExplanation, AclNeed } from "../../../client/api/acl-types.ts";
-import type { Command } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { UsageError } from "../../command.ts";
 import { columns } from "../../table.ts";
 import { formatted } from "./shared-flags.ts";
@@ -9,7 +9,7 @@ import { fullId } from "./find-record.ts";
 const DENIED = 2;
 
 /** The `acl explain` command. */
-export const explain: Command = formatted({
+export const explain: CliCommand = formatted({
   name: "acl explain",
   synopsis: "Shows which rule allows or denies something for a token",
   help: `Shows whether a token has some permissions, and which rule decides each.

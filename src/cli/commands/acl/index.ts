@@ -1,6 +1,6 @@
 // All access control commands, including the two that set up a cluster: `acl bootstrap` and `acl set-agent-token`.
 // https://developer.hashicorp.com/consul/commands/acl
-import type { Command } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
 import { readSecret, readTextOperand } from "../../text-input.ts";
 import { action, formatted } from "./shared-flags.ts";
@@ -60,7 +60,7 @@ acl.enable_token_persistence is on. TOKEN is a secret, "@path" for a file,
 });
 
 /** The `acl` commands and their groups, with `login` and `logout`. */
-export const aclCommands: readonly Command[] = [
+export const aclCommands: readonly CliCommand[] = [
   { name: "acl", synopsis: "Manages access control" },
   bootstrap,
   setAgentToken,

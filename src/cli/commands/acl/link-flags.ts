@@ -17,7 +17,7 @@ import { readText } from "../../text-input.ts";
 import { fullId } from "./find-record.ts";
 
 /** The lists that grant rights to a token or role. A role never has `Roles`. */
-export type Grants = Pick<
+export type GrantLists = Pick<
   AclTokenInput,
   "Policies" | "Roles" | "ServiceIdentities" | "NodeIdentities" | "TemplatedPolicies"
 >;
@@ -73,11 +73,11 @@ export function prefixed(prefix: "append-" | "replace-", flags: readonly FlagSpe
 }
 
 /** Reads the flags that have this prefix. Empty lists are left out. */
-async function readGrants(call: Invocation, prefix: "" | "append-" | "replace-" = ""): Promise<Grants> {
+async function readGrants(call: Invocation, prefix: "" | "append-" | "replace-" = ""): Promise<GrantLists> {
   const { flags } = call;
   if (flags.has("var") && !["", "append-", "replace-"].some((each) => flags.has(`${each}templated-policy`)))
     throw new UsageError("-var needs the name of a templated policy");
-  const grants: Required<Grants> = {
+  const grants: Required<GrantLists> = {
     ServiceIdentities: flags.strings(`${prefix}service-identity`).map(serviceIdentity),
     NodeIdentities: flags.strings(`${prefix}node-identity`).map(nodeIdentity),
     TemplatedPolicies: await readTemplates(call, `${prefix}templated-policy`, `${prefix}templated-policy-file`),
@@ -88,7 +88,7 @@ async function readGrants(call: Invocation, prefix: "" | "append-" | "replace-" 
 }
 
 /** Reads the grants of a new record, which needs at least one. */
-export async function readNewGrants(call: Invocation, kind: "token" | "role"): Promise<Grants> {
+export async function readNewGrants(call: Invocation, kind: "token" | "role"): Promise<GrantLists> {
   const grants = await readGrants(call);
   if (Object.keys(grants).length > 0) return grants;
   const flags = [...grantFlags, ...(kind === "token" ? roleFlags : []), ...templateSources];
@@ -98,13 +98,13 @@ export async function readNewGrants(call: Invocation, kind: "token" | "role"): P
 /** Applies an update's flags. Plain flags add to the lists for which `isMerged` is true, and replace the others. */
 export async function updatedGrants(
   call: Invocation,
-  current: Grants,
-  isMerged: (list: keyof Grants) => boolean,
-): Promise<Grants> {
+  current: GrantLists,
+  isMerged: (list: keyof GrantLists) => boolean,
+): Promise<GrantLists> {
   const given = { ...(await readGrants(call)), ...(await readGrants(call, "replace-")) };
   const appended = await readGrants(call, "append-");
-  type Item<K extends keyof Grants> = NonNullable<Grants[K]>[number];
-  const update = <K extends keyof Grants>(
+  type Item<K extends keyof GrantLists> = NonNullable<GrantLists[K]>[number];
+  const update = <K extends keyof GrantLists>(
     list: K,
     isSame: (a: Item<K>, b: Item<K>) => boolean,
   ): Item<K>[] | undefined => {

@@ -3,7 +3,7 @@ import type { AclArea } from "../../../client/api/acl.ts";
 import { ClientError } from "../../../client/transport.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { utf8 } from "../../../util/bytes.ts";
-import type { Command, Invocation } from "../../command.ts";
+import type { CliCommand, Invocation } from "../../command.ts";
 import { CliError } from "../../command.ts";
 import { readSecret } from "../../text-input.ts";
 import { action, required } from "./shared-flags.ts";
@@ -28,7 +28,7 @@ const unsupportedFlags: readonly FlagSpec[] = [
 ];
 
 /** The `login` command. */
-export const login: Command = action({
+export const login: CliCommand = action({
   name: "login",
   synopsis: "Exchanges a credential for a token",
   help: `Presents a credential to an auth method, and writes the new token's secret to
@@ -71,7 +71,7 @@ a file that only its owner can read. "logout" deletes the token.
 });
 
 /** The `logout` command. */
-export const logout: Command = action({
+export const logout: CliCommand = action({
   name: "logout",
   synopsis: "Deletes the request's token, which must come from a login",
   goal: "log out",

@@ -11,7 +11,7 @@ import type { Indexed } from "../../../types/records.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { hex } from "../../../util/bytes.ts";
 import { printableLine } from "../../escape-control-characters.ts";
-import type { View } from "./shared-flags.ts";
+import type { FormattedResult } from "./shared-flags.ts";
 
 type Fields = Record<string, string | number | bigint | boolean | undefined>;
 type Grants = AclGrants & Pick<AclToken, "Roles">;
@@ -40,7 +40,7 @@ export function section(title: string, lines: readonly string[] = [], indent?: s
 }
 
 /** Joins views into a list, with `between` separating their lines. */
-export function listView(views: readonly View[], between: readonly string[] = []): View {
+export function listView(views: readonly FormattedResult[], between: readonly string[] = []): FormattedResult {
   return {
     json: views.map(({ json }) => json),
     lines: (meta) => views.flatMap((view, at) => [...(at === 0 ? [] : between), ...view.lines(meta)]),

@@ -1,7 +1,7 @@
 // `acl policy`: https://developer.hashicorp.com/consul/commands/acl/policy
 import type { AclPolicy, AclPolicyInput } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
-import { CliError, type Command, type Invocation } from "../../command.ts";
+import { CliError, type CliCommand, type Invocation } from "../../command.ts";
 import {
   action,
   dataFlag,
@@ -11,7 +11,7 @@ import {
   metaFlag,
   noMergeFlag,
   required,
-  type View,
+  type FormattedResult,
 } from "./shared-flags.ts";
 import { missingAtHint } from "../../text-input.ts";
 import { byName, fieldLines, listView, metaFields, pick, section } from "./output-layout.ts";
@@ -26,7 +26,7 @@ const fieldFlags: readonly FlagSpec[] = [
 ];
 
 /** The `acl policy` commands. */
-export const policyCommands: readonly Command[] = [
+export const policyCommands: readonly CliCommand[] = [
   { name: "acl policy", synopsis: "Manages policies, which are named sets of rules" },
   formatted({
     name: "acl policy create",
@@ -107,7 +107,7 @@ async function readRules(call: Invocation): Promise<string | undefined> {
 }
 
 /** Shows a policy. List entries have no `Rules`. */
-export function policyView(policy: Omit<AclPolicy, "Rules"> & { Rules?: string }): View {
+export function policyView(policy: Omit<AclPolicy, "Rules"> & { Rules?: string }): FormattedResult {
   const { ID, Name, Description, Rules, Datacenters = null } = policy;
   return {
     json: { ID, Name, Description, Rules, Datacenters, ...pick(policy, "Hash", "CreateIndex", "ModifyIndex") },

@@ -1,7 +1,7 @@
 // `acl role`: https://developer.hashicorp.com/consul/commands/acl/role
 import type { AclRole } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
-import type { Command } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import {
   action,
   descriptionFlag,
@@ -10,7 +10,7 @@ import {
   metaFlag,
   noMergeFlag,
   required,
-  type View,
+  type FormattedResult,
 } from "./shared-flags.ts";
 import { grantFlags, readNewGrants, templateFlags, templateUpdateFlags, updatedGrants } from "./link-flags.ts";
 import { byName, fieldLines, grantJson, grantLines, listView, metaFields, pick, section } from "./output-layout.ts";
@@ -19,7 +19,7 @@ import { found, fullId, idFlag, selectedId } from "./find-record.ts";
 const nameFlag: FlagSpec = { name: "name", type: "string", usage: "The role's name." };
 
 /** The `acl role` commands. */
-export const roleCommands: readonly Command[] = [
+export const roleCommands: readonly CliCommand[] = [
   { name: "acl role", synopsis: "Manages roles, which are named sets of policies and identities" },
   formatted({
     name: "acl role create",
@@ -90,7 +90,7 @@ existing ones, unless -no-merge is set.
 ];
 
 /** Shows a role alone, or as an entry of a list. */
-export function roleView(role: AclRole, form?: "entry"): View {
+export function roleView(role: AclRole, form?: "entry"): FormattedResult {
   const { ID, Name, Description } = role;
   return {
     json: { ID, Name, Description, ...grantJson(role), ...pick(role, "Hash", "CreateIndex", "ModifyIndex") },

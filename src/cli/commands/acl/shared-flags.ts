@@ -3,14 +3,14 @@ import type { AclArea } from "../../../client/api/acl.ts";
 import { ClientError } from "../../../client/transport.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import type { Command, Invocation } from "../../command.ts";
+import type { CliCommand, Invocation } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
 import { errorText } from "../../error-text.ts";
 import { formatFlag, wantsJson } from "../../format-flag.ts";
 import { readTextOperand } from "../../text-input.ts";
 
 /** A result in both output formats. */
-export interface View {
+export interface FormattedResult {
   json: unknown;
   /** `meta` adds hashes and Raft indexes. */
   lines(meta: boolean): string[];
@@ -20,13 +20,13 @@ export interface View {
   exitCode?: number;
 }
 
-interface Action<Result> extends Omit<Command, "run" | "http"> {
+interface Action<Result> extends Omit<CliCommand, "run" | "http"> {
   /** Completes "Failed to" when the agent returns an error. */
   goal: string;
   act(call: Invocation, acl: AclArea): Promise<Result>;
 }
 
-/** The -meta flag, whose value is passed to `View.lines`. */
+/** The -meta flag, whose value is passed to `FormattedResult.lines`. */
 export const metaFlag: FlagSpec = { name: "meta", type: "bool", usage: "Also show hashes and Raft indexes." };
 /** The -no-merge flag, which `kept` reads. */
 export const noMergeFlag: FlagSpec = {
@@ -38,7 +38,7 @@ export const noMergeFlag: FlagSpec = {
 export const descriptionFlag: FlagSpec = { name: "description", type: "string", usage: "A description for people." };
 
 /** A command that does its own printing. `act` may return an exit code. */
-export function action({ goal, act, ...command }: Action<number | void>): Command {
+export function action({ goal, act, ...command }: Action<number | void>): CliCommand {
   return {
     ...command,
     http: true,
@@ -54,7 +54,7 @@ export function action({ goal, act, ...command }: Action<number | void>): Comman
 }
 
 /** A command that prints its result as text or JSON. */
-export function formatted({ act, flags = [], ...command }: Action<View>): Command {
+export function formatted({ act, flags = [], ...command }: Action<FormattedResult>): CliCommand {
   return action({
     ...command,
     flags: [...flags, formatFlag],

@@ -1,7 +1,7 @@
 // `acl templated-policy`: https://developer.hashicorp.com/consul/commands/acl/templated-policy
 import type { AclTemplate } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
-import type { Command } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { program, UsageError } from "../../command.ts";
 import { formatted, required } from "./shared-flags.ts";
 import { readTemplates, templateFileUsage, varFlag } from "./link-flags.ts";
@@ -11,7 +11,7 @@ import { policyView } from "./policy.ts";
 const nameFlag: FlagSpec = { name: "name", type: "string", usage: "The template's name, such as builtin/service." };
 
 /** The `acl templated-policy` commands. */
-export const templatedPolicyCommands: readonly Command[] = [
+export const templatedPolicyCommands: readonly CliCommand[] = [
   { name: "acl templated-policy", synopsis: "Shows the built-in policy templates" },
   formatted({
     name: "acl templated-policy list",

@@ -2,7 +2,7 @@
 import { POLICY_TEMPLATES, renderTemplate } from "../../../acl/templates.ts";
 import type { AclExpandedToken, AclPolicy, AclToken } from "../../../client/api/acl-types.ts";
 import type { AclGrants } from "../../../types/acl.ts";
-import type { View } from "./shared-flags.ts";
+import type { FormattedResult } from "./shared-flags.ts";
 import {
   fieldLines,
   grantJson,
@@ -19,12 +19,12 @@ import { policyView } from "./policy.ts";
 import { roleView } from "./role.ts";
 
 /** Shows a token with its links. */
-export function tokenView(token: AclToken): View {
+export function tokenView(token: AclToken): FormattedResult {
   return { json: tokenJson(token), lines: (meta) => [...headLines(token, meta), ...grantLines(token)] };
 }
 
 /** Shows a token with the rules behind each link. */
-export function expandedView(token: AclExpandedToken): View {
+export function expandedView(token: AclExpandedToken): FormattedResult {
   const policies = token.ExpandedPolicies ?? [];
   const roles = (token.ExpandedRoles ?? []).flatMap((role) =>
     entry(`Role Name: ${role.Name}`, [...fieldLines(pick(role, "ID", "Description"), 0), ...expand(role, policies)]),

@@ -1,10 +1,10 @@
 // `acl token`: https://developer.hashicorp.com/consul/commands/acl/token
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { formatDuration } from "../../../util/duration.ts";
-import type { Command, Invocation } from "../../command.ts";
+import type { CliCommand, Invocation } from "../../command.ts";
 import { action, descriptionFlag, formatted, metaFlag, required } from "./shared-flags.ts";
 import { createAppToken } from "./app-token.ts";
-import type { Grants } from "./link-flags.ts";
+import type { GrantLists } from "./link-flags.ts";
 import {
   grantFlags,
   prefixed,
@@ -24,7 +24,7 @@ const accessorFlags: readonly FlagSpec[] = [
 ];
 const linkFlags = [...grantFlags, ...roleFlags];
 /** The older flags that make an update add to a list. */
-const MERGE_FLAGS: Partial<Record<keyof Grants, string>> = {
+const MERGE_FLAGS: Partial<Record<keyof GrantLists, string>> = {
   Policies: "merge-policies",
   Roles: "merge-roles",
   ServiceIdentities: "merge-service-identities",
@@ -32,7 +32,7 @@ const MERGE_FLAGS: Partial<Record<keyof Grants, string>> = {
 };
 
 /** The `acl token` commands. */
-export const tokenCommands: readonly Command[] = [
+export const tokenCommands: readonly CliCommand[] = [
   { name: "acl token", synopsis: "Manages tokens" },
   formatted({
     name: "acl token create",

@@ -5,7 +5,7 @@ import { utf8 } from "../../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { packTar } from "../../../util/tar.ts";
-import { CliError, type Command, type Invocation } from "../../command.ts";
+import { CliError, type CliCommand, type Invocation } from "../../command.ts";
 import { connectionOf } from "../../agent-address-and-token.ts";
 import { failed } from "../../error-text.ts";
 import { Capture, type CapturePlan, timeName } from "./capture.ts";
@@ -20,7 +20,7 @@ const PRIVATE = 0o600;
 const FOLDER_CHARS_MAX = 60;
 
 /** The `debug` command. */
-export const debug: Command = {
+export const debug: CliCommand = {
   name: "debug",
   synopsis: "Records an archive for troubleshooting",
   help: `Records an agent's configuration, log, metrics and profiles, and the state of

@@ -1,6 +1,6 @@
 // `new worker`: writes a Cloudflare Worker project that is a datacenter.
 import { utf8 } from "../../../util/bytes.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../../command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../command.ts";
 import type { PackageSource } from "../../io.ts";
 import { hint } from "../../shell-hints.ts";
 
@@ -8,7 +8,7 @@ import { hint } from "../../shell-hints.ts";
 const WORKER_NAME = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/;
 const USE_PACKAGE = "Name a git URL or a tarball of Proconsul with -package.";
 
-const newWorker: Command = {
+const newWorker: CliCommand = {
   name: "new worker",
   synopsis: "Writes a Cloudflare Worker project that is a datacenter",
   operands: "[options] DIR",
@@ -61,7 +61,7 @@ In a clone, that is built first, which may download the build's tools.
 };
 
 /** The `new` commands. */
-export const newCommands: readonly Command[] = [{ name: "new", synopsis: "Writes a new project" }, newWorker];
+export const newCommands: readonly CliCommand[] = [{ name: "new", synopsis: "Writes a new project" }, newWorker];
 
 function nameFrom(dir: string): string {
   const last = dir.split(/[/\\]/).findLast((part) => part !== "") ?? "";

@@ -9,7 +9,7 @@ import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
-import { type Finding, plain, wantedBy } from "./finding.ts";
+import { type AlertFinding, plain, wantedBy } from "./finding.ts";
 import { SUBJECTS_MAX } from "./machine.ts";
 import { nameMatcher } from "./name-patterns.ts";
 
@@ -112,14 +112,14 @@ export class Absences {
   }
 
   /** The findings of the services without an instance, by key. */
-  find(state: StateStore, wallMs: number): Map<string, Finding> {
+  find(state: StateStore, wallMs: number): Map<string, AlertFinding> {
     this.#prune(wallMs);
     const { receivers } = this.#settings();
     const matchers = new Map(receivers.map((each) => [each, nameMatcher(each.services)]));
     const open = new Map<string, StoredAlert>();
     for (const alert of state.alerts())
       if (alert.Kind === "service" && (alert.Instances.length > 0 || alert.GoneMs)) open.set(fold(alert.Name), alert);
-    const found = new Map<string, Finding>();
+    const found = new Map<string, AlertFinding>();
     for (const key of new Set([...open.keys(), ...this.#lives.keys()])) {
       const alert = open.get(key);
       const life = this.#of(alert?.Name ?? key);

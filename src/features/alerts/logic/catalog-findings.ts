@@ -1,7 +1,7 @@
 // Finds the problems of nodes and services with the page's model (src/causes). The model gets only the rows that do not
 // pass, and a count of the others, so its memory and its work grow with the trouble and not with the catalog.
 import { type Catalog, CatalogBuilder, type CatalogRow, type CheckRow, entry } from "../../../causes/catalog.ts";
-import { type Group, outOf, sizeOf } from "../../../causes/catalog.ts";
+import { type CatalogGroup, outOf, sizeOf } from "../../../causes/catalog.ts";
 import { type HealthProblem, problemOfNode, problemsOfService, sentencesOf } from "../../../causes/problems.ts";
 import { joined, withRoutes } from "../../../causes/routes.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
@@ -12,7 +12,7 @@ import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck, NodeService } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
-import { type Finding, type Found, plain, rankOf, wantedBy } from "./finding.ts";
+import { type AlertFinding, type FindingOutcome, plain, rankOf, wantedBy } from "./finding.ts";
 import { nameMatcher } from "./name-patterns.ts";
 import { findRoutes } from "./route-findings.ts";
 
@@ -65,11 +65,11 @@ export class CatalogFindings {
    */
   *find(
     receivers: readonly ReceiverConfig[],
-    take: (found: Found) => void,
+    take: (found: FindingOutcome) => void,
     routing: RouteQuestion | null = null,
   ): Work<void> {
     const { nodes, services: listed } = yield* this.#update();
-    const services = new Map<string, Group>();
+    const services = new Map<string, CatalogGroup>();
     for (const [folded, name] of this.#spellings) {
       const group = listed.get(name);
       if (group === undefined) this.#spellings.delete(folded);
@@ -83,7 +83,7 @@ export class CatalogFindings {
     const patterns = new Map(receivers.map((receiver) => [receiver, patternOf(receiver)]));
     const problems: HealthProblem[] = [];
     /** The subjects without a problem of their own. */
-    const quiet = new Map<string, Found[1]>();
+    const quiet = new Map<string, FindingOutcome[1]>();
     for (const service of services.values()) {
       problems.push(...problemsOfService(service, catalog, since).filter(({ status }) => status !== "maintenance"));
       quiet.set(`service/${fold(service.name)}`, isHidden(service) ? "held" : null);
@@ -177,7 +177,7 @@ function mainOf(problems: readonly HealthProblem[]): HealthProblem {
 }
 
 /** A failover that is not checked proves nothing, so each receiver keeps its severity as long as that may be true. */
-function notImproved(finding: Finding, worst: Finding, alert: StoredAlert | undefined): Finding {
+function notImproved(finding: AlertFinding, worst: AlertFinding, alert: StoredAlert | undefined): AlertFinding {
   const wanted = new Map(finding.wanted);
   for (const { Receiver, Severity } of alert?.Told ?? []) {
     const most = worst.wanted.get(Receiver);
@@ -188,7 +188,7 @@ function notImproved(finding: Finding, worst: Finding, alert: StoredAlert | unde
 }
 
 /** A node's failure has taken over the service's problem. That is no recovery. */
-const isHidden = (service: Group): boolean =>
+const isHidden = (service: CatalogGroup): boolean =>
   service.instances.some(({ status, checks }) => status === "hit" && checks.length > 0) ||
   (service.counts.hit > 0 && outOf(service) === sizeOf(service));
 
@@ -197,7 +197,7 @@ type Pattern = ((service: string) => boolean) | null;
 
 const patternOf = ({ services }: ReceiverConfig): Pattern => (services.length === 0 ? null : nameMatcher(services));
 
-function findingOf(problem: HealthProblem, patterns: ReadonlyMap<ReceiverConfig, Pattern>): Finding {
+function findingOf(problem: HealthProblem, patterns: ReadonlyMap<ReceiverConfig, Pattern>): AlertFinding {
   const { name, view, summary, status, instances, outages, routes = [] } = problem;
   const isNode = view === "nodes";
   const services = isNode ? instances.map(({ service }) => service) : [name];

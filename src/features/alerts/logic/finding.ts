@@ -5,7 +5,10 @@ import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
 
 /** A problem, before it has lasted long enough for an alert. */
-export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" | "Headline" | "Instances" | "GoneMs"> {
+export interface AlertFinding extends Pick<
+  StoredAlert,
+  "Kind" | "Name" | "Summary" | "Headline" | "Instances" | "GoneMs"
+> {
   /** Its severity for each receiver that wants it. */
   readonly wanted: ReadonlyMap<string, AlertSeverity>;
   /** Absent for the datacenter's own trouble. */
@@ -34,7 +37,7 @@ export interface OwnTrouble {
 }
 
 /** Null if nothing is wrong. `held` leaves an alert as it is, because something else hides the problem for now. */
-export type Found = readonly [key: string, finding: Finding | "held" | null];
+export type FindingOutcome = readonly [key: string, finding: AlertFinding | "held" | null];
 
 /** 0 for no severity, and 3 for an outage. */
 export const rankOf = (severity: AlertSeverity | "" = ""): number =>
@@ -59,10 +62,10 @@ export function ownTrouble(
   { text, causes: shared }: OwnTrouble,
   receivers: readonly ReceiverConfig[],
   severity: AlertSeverity = "critical",
-): Found {
+): FindingOutcome {
   const wanted = wantedBy(receivers, ({ services }) => (services.length > 0 ? "" : severity));
   const Summary = plain(text);
-  const finding: Finding = { Kind: "datacenter", Name, Summary, Headline: Summary, Instances: [], wanted, shared };
+  const finding: AlertFinding = { Kind: "datacenter", Name, Summary, Headline: Summary, Instances: [], wanted, shared };
   return [`datacenter/${Name}`, text === "" ? null : finding];
 }
 

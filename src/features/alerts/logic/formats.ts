@@ -21,7 +21,7 @@ const COUNTS_CHARS = 150;
 const NAME_MAX = 256;
 
 /** Where messages come from. */
-export interface Sender {
+export interface AlertSender {
   readonly datacenter: string;
   readonly pageUrl: string;
   readonly wallMs: number;
@@ -35,7 +35,12 @@ export interface Post {
 }
 
 /** The request for some messages, oldest first. @param dropped how many earlier ones the receiver never got. */
-export function postOf(receiver: ReceiverConfig, all: readonly AlertMessage[], dropped: number, from: Sender): Post {
+export function postOf(
+  receiver: ReceiverConfig,
+  all: readonly AlertMessage[],
+  dropped: number,
+  from: AlertSender,
+): Post {
   const { format, url, secret, includeOutput } = receiver;
   const messages = includeOutput ? all : all.map((message) => ({ ...message, Output: "" }));
   const headers: Post["headers"] = [["Content-Type", "application/json"]];
@@ -60,14 +65,14 @@ export function postOf(receiver: ReceiverConfig, all: readonly AlertMessage[], d
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
 /** The address of the cause in the web UI. Undefined without `page_url`. */
-function linkOf({ Kind, Name }: AlertMessage, { pageUrl, datacenter }: Sender): string | undefined {
+function linkOf({ Kind, Name }: AlertMessage, { pageUrl, datacenter }: AlertSender): string | undefined {
   if (pageUrl === "") return undefined;
   if (Kind === "datacenter") return `${pageUrl}${datacenter}/cluster`;
   const tail = /^\w[\w.-]{0,255}$/.test(Name) ? `/${Name}` : `?name=${encodeURIComponent(plain(Name, NAME_MAX))}`;
   return `${pageUrl}${datacenter}/${Kind}s${tail}`;
 }
 
-function webhookOf(message: AlertMessage, dropped: number, from: Sender): object {
+function webhookOf(message: AlertMessage, dropped: number, from: AlertSender): object {
   return {
     type: `alert.${message.Event}`,
     timestamp: timeOf(message.Time),
@@ -93,7 +98,7 @@ const escaped = (text: string): string =>
   text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;").replaceAll("@", "@\u200b");
 
 /** Open alerts come first, the most severe on top. The messages of one alert stay together, in their order. */
-function chatText(messages: readonly AlertMessage[], dropped: number, from: Sender): string {
+function chatText(messages: readonly AlertMessage[], dropped: number, from: AlertSender): string {
   const latest = new Map(messages.map((each) => [each.Alert, each.Event === "closed" ? 0 : rankOf(each.Severity)]));
   const places = new Map([...latest.keys()].map((alert, at) => [alert, at]));
   const sorted = messages.toSorted(
@@ -117,7 +122,7 @@ function chatText(messages: readonly AlertMessage[], dropped: number, from: Send
 }
 
 /** The severity is a label, so a new severity resolves the alert with the old one. */
-function managerAlerts(message: AlertMessage, dropped: number, from: Sender): object[] {
+function managerAlerts(message: AlertMessage, dropped: number, from: AlertSender): object[] {
   const { Event, Kind, Severity, Was, Since, Time } = message;
   const alertOf = (severity: string, endsMs?: number): object => ({
     labels: {

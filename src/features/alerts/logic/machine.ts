@@ -3,8 +3,8 @@
 // continues its time, less the length of the break.
 import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
-import { type Finding, type Found, rankOf, type SharedCause } from "./finding.ts";
-import { forgetEnded, idOf, isMark, type Marks, markTold, newCauses } from "./shared-causes.ts";
+import { type AlertFinding, type FindingOutcome, rankOf, type SharedCause } from "./finding.ts";
+import { forgetEnded, idOf, isMark, type AlertClocks, markTold, newCauses } from "./shared-causes.ts";
 
 /** The most nodes and services that are followed at one time. Further ones wait until there is room. */
 export const SUBJECTS_MAX = 5000;
@@ -18,7 +18,7 @@ const WRITE_GAP_MS = 20;
 export const WRITE_RETRY_MS = 5000;
 
 /** The settings that the machine needs. */
-export interface Timing {
+export interface AlertTiming {
   readonly afterMs: number;
   readonly clearAfterMs: number;
   readonly receivers: readonly string[];
@@ -26,16 +26,16 @@ export interface Timing {
 
 /** What happens to the machine. `stored` comes in the middle of an apply, so only `timeout` ever leads to a write. */
 export type AlertInput =
-  | { type: "found"; found: readonly Found[] }
+  | { type: "found"; found: readonly FindingOutcome[] }
   | { type: "stored"; alerts: readonly (readonly [key: string, alert: StoredAlert | null])[] }
-  | { type: "settings"; timing: Timing }
+  | { type: "settings"; timing: AlertTiming }
   | { type: "recorded"; isOk: boolean }
   | { type: "timeout" };
 
 /** A change to one alert. */
 export interface Decision {
   readonly alert: StoredAlert | null;
-  readonly finding: Finding | null;
+  readonly finding: AlertFinding | null;
   /** The new severity for each receiver whose clock ran out. "" closes the alert for it. */
   readonly tell: ReadonlyMap<string, AlertSeverity | "">;
   /** The new causes of an open alert. `tell` then has its receivers, with the severity that they know. */
@@ -51,7 +51,7 @@ export type AlertEffect =
 
 interface Subject {
   /** Undefined until it has been looked at. Its clocks cannot run out before that. */
-  finding: Found[1] | undefined;
+  finding: FindingOutcome[1] | undefined;
   alert: StoredAlert | null;
   /**
    * The starts, by "DIRECTION RECEIVER RANK". The rank is what the receiver knows, so a message resets a clock.
@@ -84,14 +84,14 @@ const isIdle = ({ alert, clocks }: Subject): boolean => alert === null && clocks
 /** The alerts of one leader. */
 export class AlertMachine {
   readonly #subjects = new Map<string, Subject>();
-  #timing: Timing;
+  #timing: AlertTiming;
   /** Infinity while a write is under way. */
   #notBeforeMs = -Infinity;
   /** The decisions of the latest write. */
   #writing: readonly Decision[] = [];
 
   /** @param clocks those that `clock` effects have saved. */
-  constructor(timing: Timing, open: readonly StoredAlert[], clocks: Iterable<readonly [string, number]> = []) {
+  constructor(timing: AlertTiming, open: readonly StoredAlert[], clocks: Iterable<readonly [string, number]> = []) {
     this.#timing = timing;
     for (const alert of open) this.#subject(alertKey(alert)).alert = alert;
     for (const [name, sinceMs] of clocks) {
@@ -150,7 +150,7 @@ export class AlertMachine {
     return subject;
   }
 
-  #marksOf(key: string, effects: AlertEffect[]): Marks {
+  #marksOf(key: string, effects: AlertEffect[]): AlertClocks {
     const { clocks } = this.#subject(key);
     const set = (clock: string, sinceMs: number | null): void => {
       if (sinceMs === null) clocks.delete(clock);
@@ -170,7 +170,7 @@ export class AlertMachine {
     }
   }
 
-  #addedTo({ alert, finding }: Subject, marks: Marks, nowMs: number): SharedCause[] {
+  #addedTo({ alert, finding }: Subject, marks: AlertClocks, nowMs: number): SharedCause[] {
     if (alert?.Kind !== "datacenter" || finding === "held") return [];
     forgetEnded(marks, finding?.shared ?? [], nowMs, this.#timing.clearAfterMs);
     return finding ? newCauses(marks, finding, alert.Summary, nowMs) : [];
@@ -223,7 +223,7 @@ export class AlertMachine {
     if (isIdle(subject) && this.#notBeforeMs !== Infinity) this.#subjects.delete(key);
   }
 
-  #differences(finding: Finding | null, alert: StoredAlert | null, hasNewCause: boolean): string[] {
+  #differences(finding: AlertFinding | null, alert: StoredAlert | null, hasNewCause: boolean): string[] {
     const clocks = hasNewCause ? [NEW_CAUSE] : [];
     const told = new Map(alert?.Told.map(({ Receiver, Severity }) => [Receiver, rankOf(Severity)]));
     for (const receiver of new Set([...told.keys(), ...(finding?.wanted.keys() ?? [])])) {
@@ -240,7 +240,7 @@ export class AlertMachine {
     return isSame && finding.Summary === alert.Summary ? [] : [REWRITE];
   }
 
-  #waitMs(clock: string, finding: Found[1]): number {
+  #waitMs(clock: string, finding: FindingOutcome[1]): number {
     // A cause stays in the summary until it is forgotten, so that the next leader knows it too.
     const mayDropCause = clock === REWRITE && finding !== "held" && finding?.shared !== undefined;
     return clock.startsWith("down") || mayDropCause ? this.#timing.clearAfterMs : this.#timing.afterMs;

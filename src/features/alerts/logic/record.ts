@@ -10,7 +10,7 @@ import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { shownOutput } from "../../../util/secrets.ts";
 import { goneMsOf } from "./absences.ts";
-import { type Finding, plain, rankOf } from "./finding.ts";
+import { type AlertFinding, plain, rankOf } from "./finding.ts";
 import type { Decision } from "./machine.ts";
 import { isAboutRoutes } from "./route-findings.ts";
 
@@ -123,14 +123,14 @@ const checksOf = (state: StateStore, node: string, id: string): HealthCheck[] =>
   state.nodeChecks(node).value.filter(({ ServiceID }) => fold(ServiceID) === fold(id));
 const isMaintenance = (check: HealthCheck): boolean => statusOfCheck(check) === "maintenance";
 
-function outputOf(state: StateStore, { Kind, Name, Instances, problem }: Finding): string {
+function outputOf(state: StateStore, { Kind, Name, Instances, problem }: AlertFinding): string {
   const [node = Name, id = ""] = Instances[0] ?? [];
   const checks = Kind === "datacenter" || isAboutRoutes({ Kind, Instances }) ? [] : checksOf(state, node, id);
   return plain(shownOutput(checks.find((check) => statusOfCheck(check) === problem?.status)?.Output ?? ""), 400);
 }
 
 /** A service's finding without a problem says where its requests go now. */
-const endingWith = ({ Kind, Name, Summary, problem }: Finding, after: string): Ending =>
+const endingWith = ({ Kind, Name, Summary, problem }: AlertFinding, after: string): Ending =>
   Kind === "service" && problem === undefined
     ? ["gone", `No route leads to a missing instance of ${Name} here ${after}. ${Summary}`]
     : ["improved", `${Name} has improved ${after}. ${Summary}`];

@@ -13,7 +13,7 @@ import { Chains } from "../../mesh/route-health/chains.ts";
 import type { Subset } from "../../mesh/route-health/instances.ts";
 import { routeProblems, type RouteQuestion } from "../../mesh/route-health/problems.ts";
 import { servicesIn } from "../../mesh/config-entry/chain-reach.ts";
-import { type Found, plain } from "./finding.ts";
+import { type FindingOutcome, plain } from "./finding.ts";
 
 /** An alert about a service always has failing instances, unless only its routes fail. */
 export const isAboutRoutes = ({
@@ -29,7 +29,7 @@ export interface RouteFindings {
   /** See `RouteProblems`. */
   readonly atWorst: ReadonlyMap<RouteProblem, RouteProblem>;
   /** For open alerts whose routes are too large to check, or now lead elsewhere. Neither is a recovery. */
-  readonly unknown: readonly Found[];
+  readonly unknown: readonly FindingOutcome[];
 }
 
 /** Checks the routes. */
@@ -45,7 +45,7 @@ export function* findRoutes(state: StateStore, question: RouteQuestion): Work<Ro
           .filter(isAboutRoutes)
           .map(({ Name }) => fold(Name)),
   );
-  const unknown = new Map<string, Found[1]>();
+  const unknown = new Map<string, FindingOutcome[1]>();
   if (open.size === 0) return { problems, atWorst, unknown: [] };
   for (const { Service: Name, Effect } of unchecked) {
     const Summary = plain(`${Effect} That is not checked here.`);

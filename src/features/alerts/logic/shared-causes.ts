@@ -1,9 +1,9 @@
 // Several causes can share one alert about the datacenter, such as two links or ten agents. This finds those that the
 // receivers have not been told. Only the leader that sent a cause knows that, so the next one may send it again.
-import { type Finding, plain, type SharedCause } from "./finding.ts";
+import { type AlertFinding, plain, type SharedCause } from "./finding.ts";
 
 /** The clocks of one alert. "told CAUSE 0" marks a cause that was sent, and "ended CAUSE 0" is when it went away. */
-export interface Marks {
+export interface AlertClocks {
   readonly clocks: ReadonlyMap<string, number>;
   set(clock: string, sinceMs: number | null): void;
 }
@@ -17,12 +17,17 @@ export const idOf = ({ kind, name }: SharedCause): string => `${kind}/${name.rep
 const markOf = (cause: SharedCause): string => `told ${idOf(cause)} 0`;
 
 /** Notes that the receivers know a cause. */
-export function markTold({ clocks, set }: Marks, cause: SharedCause, nowMs: number): void {
+export function markTold({ clocks, set }: AlertClocks, cause: SharedCause, nowMs: number): void {
   if (!clocks.has(markOf(cause))) set(markOf(cause), nowMs);
 }
 
 /** Forgets the causes that have been gone for `clearAfterMs`. One that returns sooner is not new. */
-export function forgetEnded(marks: Marks, causes: readonly SharedCause[], nowMs: number, clearAfterMs: number): void {
+export function forgetEnded(
+  marks: AlertClocks,
+  causes: readonly SharedCause[],
+  nowMs: number,
+  clearAfterMs: number,
+): void {
   const { clocks, set } = marks;
   const present = new Map(causes.map((cause) => [markOf(cause), cause]));
   for (const told of [...clocks.keys()].filter((clock) => clock.startsWith("told "))) {
@@ -42,7 +47,7 @@ export function forgetEnded(marks: Marks, causes: readonly SharedCause[], nowMs:
  * Returns the causes that are new. It first marks those that an earlier leader has sent: the open alert's summary has
  * the very words in which this leader would report them.
  */
-export function newCauses(marks: Marks, finding: Finding, summary: string, nowMs: number): SharedCause[] {
+export function newCauses(marks: AlertClocks, finding: AlertFinding, summary: string, nowMs: number): SharedCause[] {
   const causes = finding.shared?.filter(({ isUnknown }) => !isUnknown) ?? [];
   const isMarked = (cause: SharedCause): boolean => marks.clocks.has(markOf(cause));
   // "a, b, c and 7 more" can gain a cause and stay the same, so the words count only until one of its causes is marked.

@@ -1,6 +1,6 @@
 // Looks in the journal for the change just before a service failed, as the page does. It reads names and never values.
 import type { Agent } from "../../../agent/agent.ts";
-import { type Change, changeBefore, changeOf, HINT_MS, type JournalRow, leadOf } from "../../../causes/changes.ts";
+import { type ChangeLine, changeBefore, changeOf, HINT_MS, type ChangesRow, leadOf } from "../../../causes/changes.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { Journal } from "../../history/journal/journal.ts";
 import type { JournalEntry } from "../../history/journal/rows.ts";
@@ -15,7 +15,7 @@ const SEARCH_MS = 2000;
 /** The most rows that one search decodes, and the most that it keeps. */
 const DECODED_MAX = 20_000;
 const KEPT_MAX = 200;
-const KINDS: Partial<Record<string, JournalRow["Kind"]>> = { kv: "kv", config: "config", services: "service" };
+const KINDS: Partial<Record<string, ChangesRow["Kind"]>> = { kv: "kv", config: "config", services: "service" };
 
 /** A sentence for each service that got worse, if the journal has such a change. Never rejects. */
 export async function changesBefore(
@@ -41,7 +41,7 @@ export async function changesBefore(
   const fromMs = Math.min(...starts) - HINT_MS;
   const untilMs = Math.max(...starts);
   const names = new RegExp(asked.map(({ name }) => name.slice(0, 64).replace(/\W/g, "\\$&")).join("|"));
-  const newestFirst: Change[] = [];
+  const newestFirst: ChangeLine[] = [];
   let decoded = 0;
   let isOver = false;
   const search = async (): Promise<void> => {
@@ -71,7 +71,7 @@ export async function changesBefore(
   return sentences;
 }
 
-function rowOf({ index, atMs, table, before, after, expiresAtMs }: JournalEntry): JournalRow {
+function rowOf({ index, atMs, table, before, after, expiresAtMs }: JournalEntry): ChangesRow {
   const { Key, Kind, Name } = (after ?? before) as Record<string, string | undefined>;
   const Time = new Date(atMs).toISOString();
   const row = { Index: index, Time, Kind: KINDS[table]!, Key: Key ?? `${Kind}/${Name}`, Before: before, After: after };

@@ -4,26 +4,26 @@ import { MachineHost } from "../../../host/machine-host.ts";
 import type { Change } from "../../../state/change.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
-import type { Found } from "../logic/finding.ts";
+import type { FindingOutcome } from "../logic/finding.ts";
 import { type AlertEffect, type AlertInput, AlertMachine, type Decision } from "../logic/machine.ts";
-import { type Timing, WRITE_RETRY_MS } from "../logic/machine.ts";
+import { type AlertTiming, WRITE_RETRY_MS } from "../logic/machine.ts";
 import { recordOf } from "../logic/record.ts";
 import { changesBefore } from "./change-before.ts";
-import type { AlertHost, Ledger } from "./host.ts";
+import type { AlertHost, AlertStore } from "./host.ts";
 import { AlertOutbox } from "./outbox.ts";
 import { ownEnding } from "./own-trouble.ts";
 
 /** The alerts of one ledger. */
-export class Dispatcher {
+export class AlertDispatcher {
   readonly machine: AlertMachine;
   readonly outboxes: Map<string, AlertOutbox> = new Map();
   readonly #host: AlertHost;
-  readonly #ledger: Ledger;
+  readonly #ledger: AlertStore;
   readonly #driver: MachineHost<AlertInput, AlertEffect>;
   readonly #stopping = new AbortController();
   #failure = { reason: "", untilMs: 0 };
 
-  constructor(host: AlertHost, ledger: Ledger) {
+  constructor(host: AlertHost, ledger: AlertStore) {
     const { platform, timers } = host.agent;
     const { times } = ledger;
     this.#host = host;
@@ -60,7 +60,7 @@ export class Dispatcher {
     return this.#host.agent.timers.now < this.#failure.untilMs ? this.#failure.reason : "";
   }
 
-  found(found: readonly Found[]): void {
+  found(found: readonly FindingOutcome[]): void {
     this.#driver.dispatch({ type: "found", found });
   }
 
@@ -85,7 +85,7 @@ export class Dispatcher {
     for (const outbox of this.outboxes.values()) outbox.plan();
   }
 
-  #timing(): Timing {
+  #timing(): AlertTiming {
     const { afterMs, clearAfterMs, receivers } = this.#host.settings;
     // A server that sleeps does its work at round times, so an alert often falls due together with a change. It must
     // come second, as it does after a wake-up.

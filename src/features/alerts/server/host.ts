@@ -21,7 +21,7 @@ export interface AlertHost {
 }
 
 /** A store in which alerts and their messages are kept. */
-export interface Ledger {
+export interface AlertStore {
   state(): StateStore;
   /** @throws OperationalError */
   write(command: AlertRecord | AlertSent): Promise<unknown>;

@@ -9,11 +9,11 @@ import { federationOf } from "../../mesh/actions/settings.ts";
 import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
 import { lapsesAtMs } from "../logic/absences.ts";
 import { CatalogFindings } from "../logic/catalog-findings.ts";
-import { type Found, type OwnTrouble, ownTrouble } from "../logic/finding.ts";
+import { type FindingOutcome, type OwnTrouble, ownTrouble } from "../logic/finding.ts";
 import { SUBJECTS_MAX } from "../logic/machine.ts";
 import { loadRoutePatterns, steersRoutes } from "../logic/route-findings.ts";
 import { isMark } from "../logic/shared-causes.ts";
-import { Dispatcher } from "./dispatcher.ts";
+import { AlertDispatcher } from "./dispatcher.ts";
 import type { AlertHost } from "./host.ts";
 import { linkTrouble } from "./link-trouble.ts";
 import { ServerWatch } from "./own-trouble.ts";
@@ -27,7 +27,7 @@ const BACKUP_BEHIND =
 
 /** One leadership, at a format version that has alerts. */
 export class Leading {
-  readonly dispatcher: Dispatcher;
+  readonly dispatcher: AlertDispatcher;
   readonly #host: AlertHost;
   readonly #hadThree: () => boolean;
   readonly #servers: ServerWatch;
@@ -52,7 +52,7 @@ export class Leading {
     this.#servers = new ServerWatch(host);
     this.#looked = StoredTimes.of(platform, "alerts-looked");
     this.#findings = new CatalogFindings(server.state);
-    this.dispatcher = new Dispatcher(host, {
+    this.dispatcher = new AlertDispatcher(host, {
       state: () => server.state,
       write: (command) => server.write(command, "alerts"),
       times: StoredTimes.of(platform, "alert-times"),
@@ -170,10 +170,10 @@ export class Leading {
   *#compare(): Work<void> {
     const { agent, settings, log } = this.#host;
     const { subjects } = this.dispatcher.machine;
-    const found = new Map<string, Found[1]>();
+    const found = new Map<string, FindingOutcome[1]>();
     // The catalog of a frozen store is only an old copy.
     const { isFrozen } = agent.server.state;
-    const take = ([key, finding]: Found): void => void found.set(key, this.#withoutEcho(finding));
+    const take = ([key, finding]: FindingOutcome): void => void found.set(key, this.#withoutEcho(finding));
     if (!isFrozen) yield* this.#findings.find(settings.receivers, take, this.#routing);
     this.#lookedWallMs = agent.platform.wall();
     for (const [key, absent] of isFrozen ? [] : this.#host.absences.find(agent.server.state, this.#lookedWallMs)) {
@@ -181,7 +181,7 @@ export class Leading {
       if ((found.get(key) ?? null) === null) found.set(key, absent);
     }
     const ended = [...subjects.keys()].filter((key) => !found.has(key) && !key.startsWith("datacenter/"));
-    const all = ended.map((key): Found => [key, isFrozen ? "held" : null]).concat([...found]);
+    const all = ended.map((key): FindingOutcome => [key, isFrozen ? "held" : null]).concat([...found]);
     for (let at = 0; at < all.length; at += FOUND_AT_ONCE) {
       this.dispatcher.found(all.slice(at, at + FOUND_AT_ONCE));
       yield FOUND_AT_ONCE * settings.receivers.length;
@@ -192,7 +192,7 @@ export class Leading {
   }
 
   /** `failure-tolerance` names a dead server, so its receivers hear of the node only if a service is lost with it. */
-  #withoutEcho(finding: Found[1]): Found[1] {
+  #withoutEcho(finding: FindingOutcome[1]): FindingOutcome[1] {
     if (!this.#lacksTolerance || finding === null || finding === "held" || finding.Kind !== "node") return finding;
     const { agent, settings } = this.#host;
     const { state, raft, group } = agent.server;

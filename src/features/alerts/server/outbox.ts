@@ -8,8 +8,8 @@ import { text, utf8 } from "../../../util/bytes.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
 import { BATCH_MAX, postOf } from "../logic/formats.ts";
 import { WRITE_RETRY_MS } from "../logic/machine.ts";
-import type { AlertHost, Ledger } from "./host.ts";
-import { type Attempt, send, SEND_MS } from "./send.ts";
+import type { AlertHost, AlertStore } from "./host.ts";
+import { type DeliveryResult, send, SEND_MS } from "./send.ts";
 
 /** A chat message waits until nothing more has come for this long, but for `STORM_MS_MAX` at most. */
 const STORM_MS = 5000;
@@ -25,7 +25,7 @@ const REPEAT_MS = 60_000;
 export const UNKNOWN_RECEIVER = "the leader's configuration has no such receiver";
 
 /** An attempt, with its time in epoch milliseconds. */
-type TimedAttempt = Attempt & { atMs: number };
+type TimedAttempt = DeliveryResult & { atMs: number };
 
 /**
  * The start of the queue that may be given up. Leaders' clocks differ, so a recent message is kept even if a later one
@@ -43,10 +43,10 @@ function expired(queue: readonly QueuedMessage[], wallMs: number): QueuedMessage
 /** The deliveries to one receiver. */
 export class AlertOutbox {
   readonly #host: AlertHost;
-  readonly #ledger: Ledger;
+  readonly #ledger: AlertStore;
   readonly #name: string;
   readonly #signal: AbortSignal;
-  readonly #counters: Record<Attempt["outcome"], Counter>;
+  readonly #counters: Record<DeliveryResult["outcome"], Counter>;
   /** The earliest times of the next attempt and of the next repeat. */
   readonly #times = { pause: -Infinity, repeat: -Infinity };
   #timer: Timer | null = null;
@@ -54,7 +54,7 @@ export class AlertOutbox {
   #last: TimedAttempt | null = null;
 
   /** @param signal ends its work. Call `plan` after that, to cancel its timer. */
-  constructor(host: AlertHost, ledger: Ledger, name: string, signal: AbortSignal) {
+  constructor(host: AlertHost, ledger: AlertStore, name: string, signal: AbortSignal) {
     this.#host = host;
     this.#ledger = ledger;
     this.#name = name;
@@ -203,7 +203,7 @@ export class AlertOutbox {
       });
   }
 
-  async #post(receiver: ReceiverConfig, messages: readonly AlertMessage[], dropped: number): Promise<Attempt> {
+  async #post(receiver: ReceiverConfig, messages: readonly AlertMessage[], dropped: number): Promise<DeliveryResult> {
     const { agent, settings } = this.#host;
     const from = { datacenter: agent.datacenter, pageUrl: settings.pageUrl, wallMs: agent.platform.wall() };
     const attempt = await send(agent, postOf(receiver, messages, dropped, from), this.#signal);

@@ -15,7 +15,7 @@ const RETRY_AFTER_MS_MAX = 3_600_000;
 const PASSING_STATUSES: ReadonlySet<number> = new Set([404, 408, 425, 429]);
 
 /** The result of one request. */
-export interface Attempt {
+export interface DeliveryResult {
   readonly outcome: "delivered" | "failed" | "retry";
   /** 0 without a reply. */
   readonly status: number;
@@ -29,7 +29,7 @@ export async function send(
   means: Pick<Agent, "platform" | "timers">,
   { url, headers, body }: Post,
   signal: AbortSignal,
-): Promise<Attempt> {
+): Promise<DeliveryResult> {
   let parsed: URL | undefined;
   try {
     parsed = new URL(url);

@@ -7,7 +7,7 @@ import { alerts as alertsTable } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
 import { ownTrouble } from "../logic/finding.ts";
-import { Dispatcher } from "./dispatcher.ts";
+import { AlertDispatcher } from "./dispatcher.ts";
 import type { AlertHost } from "./host.ts";
 import { askServer } from "./own-trouble.ts";
 
@@ -19,7 +19,7 @@ const ASK_MS = 10_000;
 export class Unrecorded {
   readonly #host: AlertHost;
   readonly #state = new StateStore();
-  #dispatcher: Dispatcher | null = null;
+  #dispatcher: AlertDispatcher | null = null;
   #isReady = false;
   #isUnsaved = false;
   #saving: Promise<void> = Promise.resolve();
@@ -41,7 +41,7 @@ export class Unrecorded {
     const { receivers } = this.#host.settings;
     const [leader, severity] = isAdrift ? this.#adrift() : [""];
     if (isAdrift || storage !== "" || this.#state.alerts().length + this.#state.alertMessages().length > 0)
-      this.#dispatcher ??= new Dispatcher(this.#host, {
+      this.#dispatcher ??= new AlertDispatcher(this.#host, {
         state: () => this.#state,
         write: async (command) => {
           const { result, changes } = this.#state.apply(this.#state.lastIndex + 1, command);

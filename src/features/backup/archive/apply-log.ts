@@ -11,15 +11,15 @@ import type { Archive } from "./archive-and-encryption.ts";
 import {
   ArchiveDamaged,
   asDamage,
-  type Link,
+  type RunOffset,
   manifestName,
   partName,
   type PieceHeader,
   pieceName,
-  type Position,
+  type LogPosition,
   runName,
 } from "./format.ts";
-import { chainOf, type Run } from "./list-contents.ts";
+import { chainOf, type ArchiveRun } from "./list-contents.ts";
 import { PARTS_AHEAD, PIECES_AHEAD, ReadAhead } from "./read-ahead.ts";
 
 /** One command that was replayed. */
@@ -71,13 +71,13 @@ export class Playback {
   /** The place in the servers' log after the last whole piece. */
   logIndex = 0;
   readonly #archive: Archive;
-  #run: Run;
+  #run: ArchiveRun;
   #pieces = 0;
   #digest: string;
   /** The piece that is being played. */
-  #piece: { name: string; end: Position; digest: string; items: Uint8Array[]; next: number } | null = null;
+  #piece: { name: string; end: LogPosition; digest: string; items: Uint8Array[]; next: number } | null = null;
 
-  private constructor(archive: Archive, run: Run, store: StateStore) {
+  private constructor(archive: Archive, run: ArchiveRun, store: StateStore) {
     this.#archive = archive;
     this.#run = run;
     this.#digest = run.object.digest;
@@ -87,7 +87,7 @@ export class Playback {
   }
 
   /** Starts at the snapshot of a run. */
-  static async load(archive: Archive, run: Run): Promise<Playback> {
+  static async load(archive: Archive, run: ArchiveRun): Promise<Playback> {
     await run.object.items();
     const restorer = new StateRestorer();
     const parts = run.manifest?.parts ?? 0;
@@ -110,16 +110,17 @@ export class Playback {
   }
 
   /** True if the playback stands exactly at this place. */
-  isAt({ digest }: Link): boolean {
+  isAt({ digest }: RunOffset): boolean {
     return this.#piece === null && digest === this.#digest;
   }
 
   /** Plays up to the place where `run` continues the current run, and enters it. */
-  async enter(run: Run): Promise<void> {
+  async enter(run: ArchiveRun): Promise<void> {
     const { parent, number, start } = run.record;
     await run.object.items();
-    await this.play((parent as Link).pieces);
-    if (!this.isAt(parent as Link)) throw new ArchiveDamaged(runName(number), "does not continue the run before it");
+    await this.play((parent as RunOffset).pieces);
+    if (!this.isAt(parent as RunOffset))
+      throw new ArchiveDamaged(runName(number), "does not continue the run before it");
     this.#check(runName(number), start);
     this.#run = run;
     this.#pieces = 0;
@@ -178,7 +179,7 @@ export class Playback {
     return piece;
   }
 
-  #check(name: string, { logIndex, index, hash }: Position): void {
+  #check(name: string, { logIndex, index, hash }: LogPosition): void {
     this.logIndex = logIndex;
     if (hash === "") return;
     const { store } = this;
@@ -192,7 +193,7 @@ export class Playback {
 }
 
 /** Plays to the start of a run. If the nearest snapshot is damaged, it starts from the one before. */
-export async function startOf(archive: Archive, run: Run): Promise<Playback> {
+export async function startOf(archive: Archive, run: ArchiveRun): Promise<Playback> {
   const [first, ...later] = chainOf(run);
   let playback = await Playback.load(archive, first).catch(asDamage);
   if (playback instanceof ArchiveDamaged) {
@@ -206,7 +207,7 @@ export async function startOf(archive: Archive, run: Run): Promise<Playback> {
 
 type LoadedPiece = PieceHeader & { name: string; digest: string; items: Uint8Array[] };
 
-async function loadPiece(archive: Archive, run: Run, at: number, mark: Ahead): Promise<LoadedPiece> {
+async function loadPiece(archive: Archive, run: ArchiveRun, at: number, mark: Ahead): Promise<LoadedPiece> {
   const name = pieceName(run.record, at);
   const { header, digest, items } = run.lastPieces.find(name) ?? (await archive.require<PieceHeader>(name, mark));
   return { ...header, name, digest, items: await items() };

@@ -17,7 +17,7 @@ export function childrenOf(folder: string, names: Iterable<string>): string[] {
 }
 
 /** An object that is ready to be written. */
-export interface Packed {
+export interface PackedObject {
   readonly name: string;
   readonly bytes: Uint8Array;
   readonly digest: string;
@@ -64,7 +64,7 @@ export class Archive {
     return hex(this.#access.random(6));
   }
 
-  async pack(name: string, header: unknown, items: readonly Uint8Array[] = []): Promise<Packed> {
+  async pack(name: string, header: unknown, items: readonly Uint8Array[] = []): Promise<PackedObject> {
     const { gzip, keys, random } = this.#access;
     const [key] = keys;
     const path = this.#path(name);
@@ -114,7 +114,7 @@ export class Archive {
   }
 
   /** Writes an object unless a different one has its name. It may be repeated after a failure. */
-  async create({ name, bytes }: Packed): Promise<boolean> {
+  async create({ name, bytes }: PackedObject): Promise<boolean> {
     const { storage } = this.#access;
     if (await storage.create(this.#path(name), bytes)) return true;
     const found = await storage.get(this.#path(name));

@@ -1,17 +1,26 @@
 // Puts the runs of a timeline into one line, and says what is missing between them and at the end.
 import type { Archive } from "./archive-and-encryption.ts";
 import { countObjects } from "./find-gaps.ts";
-import { ArchiveDamaged, asDamage, pieceName, type Position, type RunRecord, runName } from "./format.ts";
-import { checkChain, checkRun, countPieces, endOf, newestOf, type Run, runsOf, type Survey } from "./list-contents.ts";
+import { ArchiveDamaged, asDamage, pieceName, type LogPosition, type RunRecord, runName } from "./format.ts";
+import {
+  checkChain,
+  checkRun,
+  countPieces,
+  endOf,
+  newestOf,
+  type ArchiveRun,
+  runsOf,
+  type ArchiveSurvey,
+} from "./list-contents.ts";
 
 /** The first pieces of a run. An old leader may have stored more after its successor had taken over. */
 export interface Stretch {
-  readonly run: Run;
+  readonly run: ArchiveRun;
   readonly pieces: number;
 }
 
 /** What the leader of a running datacenter says about its backup. Ask before the archive is read. */
-export interface Claim {
+export interface BackupClaim {
   readonly timeline: string;
   /** The newest index that it has stored, or 0 if that is unknown. */
   readonly storedIndex: number;
@@ -22,7 +31,7 @@ export interface Claim {
 }
 
 /** The log of a timeline, oldest first. Each stretch follows the one before, directly or after a gap. */
-export async function pathOf(archive: Archive, found: Survey, timeline: string): Promise<Stretch[]> {
+export async function pathOf(archive: Archive, found: ArchiveSurvey, timeline: string): Promise<Stretch[]> {
   const path: Stretch[] = [];
   for (let before = Infinity; ;) {
     const runs = found.runs.filter(({ record }) => record.number < before);
@@ -37,7 +46,7 @@ export async function pathOf(archive: Archive, found: Survey, timeline: string):
 
 /** True if the state may have changed after `end` and by a time, in a gap that ends with this run. */
 export function hidesWrites(
-  end: Pick<Position, "logIndex" | "hash">,
+  end: Pick<LogPosition, "logIndex" | "hash">,
   { start, quiet }: RunRecord,
   atMs: number,
 ): boolean {
@@ -50,7 +59,7 @@ export function hidesWrites(
 }
 
 /** True if writes are missing between these stretches. */
-export async function hasGap(archive: Archive, found: Survey, path: readonly Stretch[]): Promise<boolean> {
+export async function hasGap(archive: Archive, found: ArchiveSurvey, path: readonly Stretch[]): Promise<boolean> {
   for (const [at, { run }] of path.slice(1).entries()) {
     if (run.parent !== null) continue;
     const end = await endOf(archive, found, (path[at] as Stretch).run).catch(asDamage);
@@ -62,9 +71,9 @@ export async function hasGap(archive: Archive, found: Survey, path: readonly Str
 /** The error for a later run that was begun but cannot be restored, if the state by this time may be in it. */
 export async function unfinishedAfter(
   archive: Archive,
-  found: Survey,
+  found: ArchiveSurvey,
   { timeline, number }: RunRecord,
-  end: Pick<Position, "logIndex" | "hash">,
+  end: Pick<LogPosition, "logIndex" | "hash">,
   atMs: number,
 ): Promise<ArchiveDamaged | null> {
   for (const record of found.records) {
@@ -86,14 +95,14 @@ const incomplete = ({ number, start }: RunRecord): ArchiveDamaged =>
   );
 
 /** The error for an archive that ends before the index that the servers have stored, or null. */
-export function shortfall(claim: Claim | undefined, timeline: string, index: number): ArchiveDamaged | null {
+export function shortfall(claim: BackupClaim | undefined, timeline: string, index: number): ArchiveDamaged | null {
   if (claim?.timeline !== timeline || claim.storedIndex <= index) return null;
   const flaw = `ends at index ${index}, but the servers have stored index ${claim.storedIndex}`;
   return new ArchiveDamaged("the log", `${flaw}. Its last objects are missing, or this is an outdated copy.`);
 }
 
 /** The error for an archive that has nothing of what the servers have stored in it, or null. */
-export function absence(found: Survey, claim: Claim | undefined): ArchiveDamaged | null {
+export function absence(found: ArchiveSurvey, claim: BackupClaim | undefined): ArchiveDamaged | null {
   if (claim?.isHere !== true || claim.storedIndex === 0 || runsOf(found, claim.timeline).length > 0) return null;
   const flaw = `is missing, although the servers have stored it up to index ${claim.storedIndex}.`;
   const advice = "If the URL is a local folder, run this on the leader. To read another timeline, pass -timeline.";
@@ -103,11 +112,11 @@ export function absence(found: Survey, claim: Claim | undefined): ArchiveDamaged
 /** The end of a timeline that has runs, or the damage that hides its true end. */
 export async function checkedEnd(
   archive: Archive,
-  found: Survey,
+  found: ArchiveSurvey,
   timeline: string,
-  claim?: Claim,
-): Promise<Position | ArchiveDamaged> {
-  const run = (await newestOf(archive, found, timeline)) as Run;
+  claim?: BackupClaim,
+): Promise<LogPosition | ArchiveDamaged> {
+  const run = (await newestOf(archive, found, timeline)) as ArchiveRun;
   const end = await endOf(archive, found, run).catch(asDamage);
   if (end instanceof ArchiveDamaged) return end;
   const { position } = end;
@@ -118,8 +127,12 @@ export async function checkedEnd(
 }
 
 /** Finds the missing objects of a timeline, without reading the others. */
-export async function holesIn(archive: Archive, found: Survey, timeline: string): Promise<Map<Run, ArchiveDamaged>> {
-  const holes = new Map<Run, ArchiveDamaged>();
+export async function holesIn(
+  archive: Archive,
+  found: ArchiveSurvey,
+  timeline: string,
+): Promise<Map<ArchiveRun, ArchiveDamaged>> {
+  const holes = new Map<ArchiveRun, ArchiveDamaged>();
   for (const run of runsOf(found, timeline)) {
     const hole = await checkRun(archive, run, await countPieces(archive, found, run)).catch(asDamage);
     if (hole !== undefined) holes.set(run, hole);
@@ -128,7 +141,11 @@ export async function holesIn(archive: Archive, found: Survey, timeline: string)
 }
 
 /** Finds an object that a restore of the newest state needs, and that is missing. */
-export async function holeInNewest(archive: Archive, found: Survey, timeline: string): Promise<ArchiveDamaged | null> {
+export async function holeInNewest(
+  archive: Archive,
+  found: ArchiveSurvey,
+  timeline: string,
+): Promise<ArchiveDamaged | null> {
   const run = await newestOf(archive, found, timeline);
   return run && checkChain(archive, run, await countPieces(archive, found, run)).then(() => null, asDamage);
 }

@@ -4,13 +4,13 @@ import type { Archive } from "./archive-and-encryption.ts";
 import { ArchiveDamaged } from "./format.ts";
 
 /** Gives the name of each object in a series, from 0 on. */
-export type Series = (at: number) => string;
+export type ObjectSeries = (at: number) => string;
 
 /** How far past the end to look on a storage that cannot list. */
 const FAR = [1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 24, 32, 48, 64, 128, 256, 512, 1024];
 
 /** The places in a series that the storage lists, or null if it cannot list. */
-async function listed(archive: Archive, nameOf: Series): Promise<Set<number> | null> {
+async function listed(archive: Archive, nameOf: ObjectSeries): Promise<Set<number> | null> {
   const [, folder = "", stem = "", first] = /^(.*\/)(\D*)(\d+)$/.exec(nameOf(0)) ?? [];
   const names = await archive.list(folder);
   if (names === null) return null;
@@ -19,7 +19,7 @@ async function listed(archive: Archive, nameOf: Series): Promise<Set<number> | n
 }
 
 /** The length of a series, including its holes. @param least a length that it is known to have had */
-export async function countObjects(archive: Archive, nameOf: Series, least = 0): Promise<number> {
+export async function countObjects(archive: Archive, nameOf: ObjectSeries, least = 0): Promise<number> {
   const places = await listed(archive, nameOf);
   let count = least;
   for (const at of places ?? []) count = Math.max(count, at + 1);
@@ -36,7 +36,7 @@ export async function countObjects(archive: Archive, nameOf: Series, least = 0):
 }
 
 /** Looks for the first `count` objects of a series. Without a listing, only the last two. @throws ArchiveDamaged */
-export async function checkObjects(archive: Archive, nameOf: Series, count: number): Promise<void> {
+export async function checkObjects(archive: Archive, nameOf: ObjectSeries, count: number): Promise<void> {
   const places = await listed(archive, nameOf);
   for (let at = places === null ? Math.max(0, count - 2) : 0; at < count; at++) {
     // The newest objects are the likeliest to be lost, and a listing may still show them.

@@ -2,7 +2,7 @@
 import { OperationalError } from "../../../types/error.ts";
 
 /** The state after one entry of the log. */
-export interface Position {
+export interface LogPosition {
   readonly logIndex: number;
   readonly term: number;
   /** The store's index, which is ahead of the log's after a restore. If there is no hash, this is a lower bound. */
@@ -13,7 +13,7 @@ export interface Position {
 }
 
 /** A place in a run: after its first `pieces` pieces. */
-export interface Link {
+export interface RunOffset {
   readonly run: number;
   readonly pieces: number;
   /** The checksum of the last of these pieces, or of the run's record if there is none. */
@@ -30,9 +30,9 @@ export interface RunRecord {
   readonly origin: string;
   /** The term in which the writer led. */
   readonly term: number;
-  readonly start: Position;
+  readonly start: LogPosition;
   /** The place from which the log continues. Null after a gap or a restore. */
-  readonly parent: Link | null;
+  readonly parent: RunOffset | null;
   /** It tells for which times the end of the run before is still the right state. Version 0.2.0 did not write it. */
   readonly quiet?: Quiet;
 }
@@ -47,7 +47,7 @@ export interface Quiet {
 export type SetBack = readonly [toMs: number, fromMs: number] | null;
 
 /** How far a timeline could be restored at some time. It gives away a log that has lost its end. */
-export interface Head extends Pick<Link, "run" | "pieces"> {
+export interface Head extends Pick<RunOffset, "run" | "pieces"> {
   /** The id of the run. */
   readonly id: string;
 }
@@ -56,7 +56,7 @@ export interface Head extends Pick<Link, "run" | "pieces"> {
 export interface PieceHeader {
   /** The checksum of the object before it in the run. */
   readonly previous: string;
-  readonly end: Position;
+  readonly end: LogPosition;
   /** The stored size of the run's earlier pieces. */
   readonly bytesBefore: number;
   /** Covers the run up to the end of this piece. Version 0.2.0 did not write it. */

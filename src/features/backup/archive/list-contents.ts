@@ -10,12 +10,12 @@ import {
   type Head,
   headName,
   LATEST,
-  type Link,
+  type RunOffset,
   type Manifest,
   manifestName,
   partName,
   pieceName,
-  type Position,
+  type LogPosition,
   type Proof,
   proofName,
   type RunFolder,
@@ -26,22 +26,22 @@ import {
 import { LastPieces } from "./last-pieces.ts";
 
 /** A run as it was found. */
-export interface Run {
+export interface ArchiveRun {
   readonly record: RunRecord;
   readonly object: Unpacked<RunRecord>;
   /** Null if the run has no complete snapshot. */
   readonly manifest: Manifest | null;
   readonly proof: Proof | null;
   /** The run that this one continues, if that run can be restored. */
-  readonly parent: Run | null;
+  readonly parent: ArchiveRun | null;
   /** Shared by the runs of a survey. */
   readonly lastPieces: LastPieces;
 }
 
 /** The end of a run. */
 export interface RunEnd {
-  readonly link: Link;
-  readonly position: Position;
+  readonly link: RunOffset;
+  readonly position: LogPosition;
   /** The stored size of the run's pieces. */
   readonly bytes: number;
   /** Absent if version 0.2.0 wrote some of them. */
@@ -57,9 +57,9 @@ export interface ArchiveProblem {
 }
 
 /** The contents of an archive. */
-export interface Survey {
+export interface ArchiveSurvey {
   /** The runs that can be restored, oldest first. */
-  readonly runs: readonly Run[];
+  readonly runs: readonly ArchiveRun[];
   /** All runs that have not expired, including those whose first snapshot was never finished. */
   readonly records: readonly RunRecord[];
   readonly expired: Expired;
@@ -73,7 +73,7 @@ export interface Survey {
 const RUNS_AT_ONCE = 8;
 
 /** Reads the records of all runs that have not expired. Damage is reported in the result. */
-export async function survey(archive: Archive): Promise<Survey> {
+export async function survey(archive: Archive): Promise<ArchiveSurvey> {
   const problems: ArchiveProblem[] = [];
   const read = <Header>(name: string, run = 0, timeline = ""): Promise<Unpacked<Header> | null> =>
     archive.read<Header>(name).catch((error: unknown) => {
@@ -120,9 +120,9 @@ export async function survey(archive: Archive): Promise<Survey> {
 
   const sorted = [...objects.values()].sort((a, b) => a.header.number - b.header.number);
   const records = sorted.map(({ header }) => header);
-  const runs = new Map<number, Run>();
+  const runs = new Map<number, ArchiveRun>();
   const lastPieces = new LastPieces();
-  const readRun = async (object: Unpacked<RunRecord>): Promise<Omit<Run, "parent">> => {
+  const readRun = async (object: Unpacked<RunRecord>): Promise<Omit<ArchiveRun, "parent">> => {
     const record = object.header;
     const proof = (await read<Proof>(proofName(record), 0, record.timeline))?.header ?? null;
     const manifest = (await read<Manifest>(manifestName(record), record.number, record.timeline))?.header ?? null;
@@ -181,7 +181,11 @@ export function newestRun(archive: Archive, known: number): Promise<number> {
 }
 
 /** The number of pieces in a run, including those that are lost. */
-export async function countPieces(archive: Archive, { records, heads }: Survey, run: Run): Promise<number> {
+export async function countPieces(
+  archive: Archive,
+  { records, heads }: ArchiveSurvey,
+  run: ArchiveRun,
+): Promise<number> {
   const {
     record,
     lastPieces: { counts },
@@ -196,7 +200,7 @@ export async function countPieces(archive: Archive, { records, heads }: Survey, 
 }
 
 /** Reads the end of a run. @throws ArchiveDamaged */
-export async function endOf(archive: Archive, found: Survey, run: Run): Promise<RunEnd> {
+export async function endOf(archive: Archive, found: ArchiveSurvey, run: ArchiveRun): Promise<RunEnd> {
   const { record, object } = run;
   const pieces = await countPieces(archive, found, run);
   const link = { run: record.number, pieces, digest: object.digest };
@@ -206,22 +210,22 @@ export async function endOf(archive: Archive, found: Survey, run: Run): Promise<
 }
 
 /** The runs that a replay of this run reads: the nearest one with a snapshot first, and the run itself last. */
-export function chainOf(run: Run): [Run, ...Run[]] {
-  const chain: [Run, ...Run[]] = [run];
-  while (chain[0].manifest === null) chain.unshift(chain[0].parent as Run);
+export function chainOf(run: ArchiveRun): [ArchiveRun, ...ArchiveRun[]] {
+  const chain: [ArchiveRun, ...ArchiveRun[]] = [run];
+  while (chain[0].manifest === null) chain.unshift(chain[0].parent as ArchiveRun);
   return chain;
 }
 
 /** The runs of a timeline that can be restored, oldest first. */
-export const runsOf = ({ runs }: Survey, timeline: string): Run[] =>
+export const runsOf = ({ runs }: ArchiveSurvey, timeline: string): ArchiveRun[] =>
   runs.filter(({ record }) => record.timeline === timeline);
 
 /**
  * The run with the newest state of a timeline. That is the last one, except while a new leader has not yet stored an
  * entry of its own term: the old leader may have stored more after the new one looked.
  */
-export async function newestOf(archive: Archive, found: Survey, timeline: string): Promise<Run | null> {
-  let best: { run: Run; position: Position } | null = null;
+export async function newestOf(archive: Archive, found: ArchiveSurvey, timeline: string): Promise<ArchiveRun | null> {
+  let best: { run: ArchiveRun; position: LogPosition } | null = null;
   for (const run of runsOf(found, timeline).reverse()) {
     const end = await endOf(archive, found, run).catch(asDamage);
     if (end instanceof ArchiveDamaged) return best?.run ?? run;
@@ -233,7 +237,7 @@ export async function newestOf(archive: Archive, found: Survey, timeline: string
 }
 
 /** Checks that a run has its snapshot, if it has one, and its first `pieces` pieces. @throws ArchiveDamaged */
-export async function checkRun(archive: Archive, { record, manifest }: Run, pieces: number): Promise<void> {
+export async function checkRun(archive: Archive, { record, manifest }: ArchiveRun, pieces: number): Promise<void> {
   for (const name of [runName(record.number), ...(manifest === null ? [] : [manifestName(record)])])
     if (!(await archive.has(name))) throw new ArchiveDamaged(name, "is missing");
   if (manifest !== null) await checkObjects(archive, (at) => partName(record, at), manifest.parts);
@@ -241,7 +245,7 @@ export async function checkRun(archive: Archive, { record, manifest }: Run, piec
 }
 
 /** Checks that nothing is missing from the last snapshot up to this place in a run. @throws ArchiveDamaged */
-export async function checkChain(archive: Archive, run: Run, pieces: number): Promise<void> {
+export async function checkChain(archive: Archive, run: ArchiveRun, pieces: number): Promise<void> {
   const chain = chainOf(run);
   for (const [at, each] of chain.entries())
     await checkRun(archive, each, chain[at + 1]?.record.parent?.pieces ?? pieces);

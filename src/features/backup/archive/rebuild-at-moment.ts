@@ -4,11 +4,11 @@ import { OperationalError } from "../../../types/error.ts";
 import { formatMoment, type Moment } from "../../../util/moment.ts";
 import type { Archive } from "./archive-and-encryption.ts";
 import { placeOf } from "./time-to-index.ts";
-import { ArchiveDamaged, type Position } from "./format.ts";
+import { ArchiveDamaged, type LogPosition } from "./format.ts";
 import {
   absence,
   checkedEnd,
-  type Claim,
+  type BackupClaim,
   hasGap,
   hidesWrites,
   pathOf,
@@ -17,7 +17,7 @@ import {
   unfinishedAfter,
 } from "./chain-runs.ts";
 import { missingIndex, Playback, type PlayOptions, startOf } from "./apply-log.ts";
-import { type Run, survey, type Survey } from "./list-contents.ts";
+import { type ArchiveRun, survey, type ArchiveSurvey } from "./list-contents.ts";
 import { chooseTimeline, pathWithOrigins, selectRuns, startsBy } from "./timelines.ts";
 
 /** What to replay. Without `at`, the replay ends at the newest state. */
@@ -30,7 +30,7 @@ export interface ReplayOptions extends PlayOptions {
    */
   readonly since?: Moment | undefined;
   /** The word of the datacenter that asks. Its timeline is preferred, and must reach as far as it says. */
-  readonly claim?: Claim | undefined;
+  readonly claim?: BackupClaim | undefined;
 }
 
 /** The result of a replay. */
@@ -39,9 +39,9 @@ export interface Replayed {
   /** The time of the last entry that was applied, or of the snapshot. */
   readonly atMs: number;
   readonly timeline: string;
-  readonly survey: Survey;
+  readonly survey: ArchiveSurvey;
   /** Set if the store is the last state before a restore or a recovery. */
-  readonly gapUntil: Position | null;
+  readonly gapUntil: LogPosition | null;
   /** True if the replay ran into the end of the archive. */
   readonly isNewest: boolean;
   /** False if the clock may have gone back past the moment, in a part of the log that could not be searched. */
@@ -75,7 +75,7 @@ export async function replay(archive: Archive, options: ReplayOptions = {}): Pro
     )?.error;
   const target = path[place.stretch];
   const next = path[place.stretch + 1]?.run;
-  if (target === undefined) throw hiddenAfter(0, next?.record.number) ?? tooEarly(next as Run);
+  if (target === undefined) throw hiddenAfter(0, next?.record.number) ?? tooEarly(next as ArchiveRun);
   const { run, pieces } = target;
 
   const playback = observe
@@ -154,7 +154,7 @@ function missingTime(lastIndex: number, flaw: string): OperationalError {
   return new OperationalError("not-found", `that time ${flaw}. For the last state before it, pass -at=${lastIndex}`);
 }
 
-function tooEarly({ record: { start } }: Run): OperationalError {
+function tooEarly({ record: { start } }: ArchiveRun): OperationalError {
   return new OperationalError(
     "not-found",
     `the archive begins later, at index ${start.index} (${formatMoment({ atMs: start.atMs })})`,

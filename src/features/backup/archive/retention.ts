@@ -13,7 +13,7 @@ import {
   runName,
   type RunRecord,
 } from "./format.ts";
-import { chainOf, type Run, runsOf, type Survey } from "./list-contents.ts";
+import { chainOf, type ArchiveRun, runsOf, type ArchiveSurvey } from "./list-contents.ts";
 
 /** How long moments can be restored, and how much longer their objects stay for a restore that is reading them. */
 export interface Retention {
@@ -27,7 +27,7 @@ const DELETES_AT_ONCE = 500;
 /** Deletes what has expired, and finishes an interrupted deletion. Returns the number of runs that expired now. */
 export async function expire(
   archive: Archive,
-  found: Survey,
+  found: ArchiveSurvey,
   timeline: string,
   retention: Retention,
   nowMs: number,
@@ -58,7 +58,7 @@ export async function expire(
 }
 
 /** The number of the oldest run that must stay, or 0 if all must. */
-function oldestNeeded(found: Survey, timeline: string, retention: Retention, nowMs: number): number {
+function oldestNeeded(found: ArchiveSurvey, timeline: string, retention: Retention, nowMs: number): number {
   const { keepMs, graceMs, snapshotEveryMs } = retention;
   const runs = runsOf(found, timeline);
   const cut = runs.findLastIndex(
@@ -77,7 +77,7 @@ function oldestNeeded(found: Survey, timeline: string, retention: Retention, now
  * so a number of them always stays. A long pause may be a jump of the clock: one between snapshots counts for nothing,
  * and neither does one since the last.
  */
-function countedAgeMs(runs: readonly Run[], everyMs: number, nowMs: number): number {
+function countedAgeMs(runs: readonly ArchiveRun[], everyMs: number, nowMs: number): number {
   const times = runs.filter(({ manifest }) => manifest !== null).map(({ record }) => record.start.atMs);
   const steps = times.map((atMs, at) => Math.max(0, (times[at + 1] ?? nowMs) - atMs));
   const jump = steps.findIndex((stepMs) => stepMs > 2 * everyMs);

@@ -3,7 +3,7 @@ import { encode } from "../../../codec/value.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { NO_KEY } from "../../../types/backup.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { type Archive, notReturned, type Packed } from "./archive-and-encryption.ts";
+import { type Archive, notReturned, type PackedObject } from "./archive-and-encryption.ts";
 import { courseAfter } from "./time-to-index.ts";
 import {
   ArchiveDamaged,
@@ -16,7 +16,7 @@ import {
   partName,
   type PieceHeader,
   pieceName,
-  type Position,
+  type LogPosition,
   runName,
   type RunRecord,
 } from "./format.ts";
@@ -52,7 +52,7 @@ export class RunWriter {
   readonly #archive: Archive;
   #manifest: Manifest = { parts: 0, bytes: 0 };
   /** A failed write may still have arrived, so a retry sends the same bytes. */
-  #pending: Packed | null = null;
+  #pending: PackedObject | null = null;
   #headPieces = -1;
 
   constructor(archive: Archive, cursor: RunCursor) {
@@ -84,7 +84,7 @@ export class RunWriter {
   }
 
   /** Writes a piece with these log entries. @param after the state after the last of them */
-  async append(entries: readonly Uint8Array[], after: Omit<Position, "atMs">): Promise<void> {
+  async append(entries: readonly Uint8Array[], after: Omit<LogPosition, "atMs">): Promise<void> {
     const { record, end } = this.cursor;
     const { lastMs, setBack } = courseAfter(
       { lastMs: end.position.atMs, setBack: end.setBack ?? null },
@@ -134,7 +134,7 @@ export class RunWriter {
     this.#headPieces = pieces;
   }
 
-  async #put(packed: Packed): Promise<Packed> {
+  async #put(packed: PackedObject): Promise<PackedObject> {
     if (!(await this.#archive.create(packed))) throw new TakenOver(packed.name);
     if (!(await this.#archive.has(packed.name))) throw notReturned(packed.name);
     await this.#checkLast();

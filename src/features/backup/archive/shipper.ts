@@ -2,14 +2,14 @@
 // job at a time. Nothing waits for it: if the queue fills up, it drops entries and starts again from a snapshot.
 import { unreachable } from "../../../util/assert.ts";
 import { backoffMs } from "../../../util/backoff.ts";
-import type { Position } from "./format.ts";
+import type { LogPosition } from "./format.ts";
 import { OBJECT_BYTES } from "./run-writer.ts";
 
 /** An applied entry and the state after it. */
 export interface ShippedEntry {
   /** The encoded command. Empty for an entry that only takes up an index. */
   readonly data: Uint8Array;
-  readonly after: Omit<Position, "atMs">;
+  readonly after: Omit<LogPosition, "atMs">;
 }
 
 /** A run that continues the archive. */

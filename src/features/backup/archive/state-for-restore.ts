@@ -6,14 +6,18 @@ import type { StateSnapshot } from "../../../state/snapshot.ts";
 import { concat } from "../../../util/bytes.ts";
 import type { Archive } from "./archive-and-encryption.ts";
 import { ArchiveDamaged, asDamage } from "./format.ts";
-import { endOf, type Survey } from "./list-contents.ts";
+import { endOf, type ArchiveSurvey } from "./list-contents.ts";
 
 /** Clients may hold indexes of writes that the archive lacks. If one were used again, an old CAS could succeed. */
 export const INDEX_MARGIN = 1_000_000;
 const FRAME_BYTES = 256 * 1024;
 
 /** The index at which a restored datacenter continues: well above every index in the archive. */
-export async function indexAfterRestore(archive: Archive, found: Survey, restoredIndex: number): Promise<number> {
+export async function indexAfterRestore(
+  archive: Archive,
+  found: ArchiveSurvey,
+  restoredIndex: number,
+): Promise<number> {
   let highest = restoredIndex;
   for (const { start } of found.records) highest = Math.max(highest, start.index);
   const continued = new Set(found.runs.map(({ parent }) => parent));

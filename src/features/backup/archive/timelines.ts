@@ -6,19 +6,19 @@ import { notedCourse } from "./time-to-index.ts";
 import { ArchiveDamaged, asDamage, type RunRecord, seenName } from "./format.ts";
 import { pathOf, type Stretch } from "./chain-runs.ts";
 import { startOf } from "./apply-log.ts";
-import { countPieces, endOf, type Run, runsOf, type Survey } from "./list-contents.ts";
+import { countPieces, endOf, type ArchiveRun, runsOf, type ArchiveSurvey } from "./list-contents.ts";
 
 /** A timeline without keys counts as a datacenter that waits for its restore, until it is this old. */
 const BLANK_MS = 86_400_000;
 
 /** The timeline to read. It is the reader's own if it belongs to the datacenter that asks, or to its past. */
-export interface Choice {
+export interface TimelineChoice {
   readonly timeline: string;
   readonly isOwn: boolean;
 }
 
 /** The runs of a timeline, or of all if it is "". @throws OperationalError if there are none. */
-export function selectRuns({ datacenter }: Archive, found: Survey, timeline: string): readonly Run[] {
+export function selectRuns({ datacenter }: Archive, found: ArchiveSurvey, timeline: string): readonly ArchiveRun[] {
   const runs = timeline === "" ? found.runs : runsOf(found, timeline);
   if (runs.length > 0) return runs;
   const problem = found.problems.find((each) => found.runs.length === 0 || each.timeline === timeline);
@@ -32,7 +32,7 @@ export function selectRuns({ datacenter }: Archive, found: Survey, timeline: str
 }
 
 /** True if a run starts at or before a moment. */
-export function startsBy({ record: { start } }: Run, at: Moment | undefined): boolean {
+export function startsBy({ record: { start } }: ArchiveRun, at: Moment | undefined): boolean {
   return at === undefined || ("index" in at ? start.index <= at.index : start.atMs <= at.atMs);
 }
 
@@ -42,13 +42,13 @@ export function startsBy({ record: { start } }: Run, at: Moment | undefined): bo
  */
 export async function chooseTimeline(
   archive: Archive,
-  found: Survey,
+  found: ArchiveSurvey,
   at: Moment | undefined,
   own: string,
-): Promise<Choice> {
-  const oldest = selectRuns(archive, found, "")[0] as Run;
+): Promise<TimelineChoice> {
+  const oldest = selectRuns(archive, found, "")[0] as ArchiveRun;
   const begun = await begunBy(archive, found, at);
-  const runsIn = (timeline: string): Run[] => begun.filter(({ record }) => record.timeline === timeline);
+  const runsIn = (timeline: string): ArchiveRun[] => begun.filter(({ record }) => record.timeline === timeline);
   const all = [...new Set(begun.map(({ record }) => record.timeline))];
   // The oldest timeline is not a rebuild, so it counts even without keys.
   const isUsed = async (timeline: string): Promise<boolean> =>
@@ -82,7 +82,7 @@ export async function chooseTimeline(
 /** The log that led to a timeline: that of the datacenters from which it was rebuilt, and then its own. */
 export async function pathWithOrigins(
   archive: Archive,
-  found: Survey,
+  found: ArchiveSurvey,
   timeline: string,
 ): Promise<(Stretch & { untilMs?: number })[]> {
   let path: (Stretch & { untilMs?: number })[] = await pathOf(archive, found, timeline);
@@ -106,7 +106,11 @@ export async function pathWithOrigins(
  * The other timelines that have been written since this one began. If there are younger ones, it notes that this one is
  * still alive: a quiet datacenter writes nothing else, and would seem to have been replaced.
  */
-export async function meetOthers(archive: Archive, { records, heads }: Survey, timeline: string): Promise<string[]> {
+export async function meetOthers(
+  archive: Archive,
+  { records, heads }: ArchiveSurvey,
+  timeline: string,
+): Promise<string[]> {
   const first = records.find((record) => record.timeline === timeline)?.number ?? Infinity;
   const others = records.filter((record) => record.timeline !== timeline);
   const newest = others.at(-1)?.number ?? 0;
@@ -125,7 +129,7 @@ async function seenBy(archive: Archive, timeline: string): Promise<number> {
 }
 
 /** The runs that had begun by a moment, also by a clock that was corrected only after their start. */
-async function begunBy(archive: Archive, found: Survey, at: Moment | undefined): Promise<Run[]> {
+async function begunBy(archive: Archive, found: ArchiveSurvey, at: Moment | undefined): Promise<ArchiveRun[]> {
   if (new Set(found.runs.map(({ record }) => record.timeline)).size === 1) return [...found.runs];
   const begun = found.runs.filter((run) => startsBy(run, at));
   if (at === undefined || "index" in at) return begun;
@@ -139,7 +143,7 @@ async function begunBy(archive: Archive, found: Survey, at: Moment | undefined):
 }
 
 /** A timeline, the one from which it was restored, and so on. */
-function lineOf({ records }: Survey, timeline: string): Set<string> {
+function lineOf({ records }: ArchiveSurvey, timeline: string): Set<string> {
   const line = new Set<string>();
   for (let at = timeline; at !== "" && !line.has(at);) {
     const current = at;
@@ -150,7 +154,7 @@ function lineOf({ records }: Survey, timeline: string): Set<string> {
 }
 
 /** True if these runs of one timeline are those of a datacenter that waits for its restore. */
-async function isBlank(archive: Archive, found: Survey, runs: readonly Run[]): Promise<boolean> {
+async function isBlank(archive: Archive, found: ArchiveSurvey, runs: readonly ArchiveRun[]): Promise<boolean> {
   const first = runs[0]?.record as RunRecord;
   if (runs.some(({ record }) => record.origin !== "" || record.start.atMs - first.start.atMs >= BLANK_MS)) return false;
   const { run, pieces } = (await pathOf(archive, { ...found, runs }, first.timeline)).at(-1) as Stretch;
@@ -162,13 +166,13 @@ async function isBlank(archive: Archive, found: Survey, runs: readonly Run[]): P
 /** True if the timeline was restored into another and had stopped by then. If it went on, the other is only a copy. */
 async function isSuperseded(
   archive: Archive,
-  found: Survey,
+  found: ArchiveSurvey,
   timeline: string,
-  begun: readonly Run[],
+  begun: readonly ArchiveRun[],
 ): Promise<boolean> {
   const heir = begun.find(({ record }) => record.origin === timeline)?.record;
   if (heir === undefined || (await seenBy(archive, timeline)) >= heir.number) return false;
-  const last = runsOf(found, timeline).at(-1) as Run;
+  const last = runsOf(found, timeline).at(-1) as ArchiveRun;
   const end = await endOf(archive, found, last).catch(asDamage);
   return last.record.number < heir.number && (end instanceof ArchiveDamaged || end.position.atMs <= heir.start.atMs);
 }

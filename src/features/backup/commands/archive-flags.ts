@@ -6,7 +6,7 @@ import { shownUrl } from "../../../config/backup.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import type { Archive } from "../archive/archive-and-encryption.ts";
-import type { Claim } from "../archive/chain-runs.ts";
+import type { BackupClaim } from "../archive/chain-runs.ts";
 
 /** Every command that calls `openArchive` takes these, besides the connection flags. */
 export const archiveFlags: readonly FlagSpec[] = [
@@ -30,7 +30,7 @@ export interface OpenArchive {
   readonly timeline: string;
   /** What the agent says about its backups, and the same for a replay. */
   readonly status: BackupStatus | null;
-  readonly claim: Claim | undefined;
+  readonly claim: BackupClaim | undefined;
   /** Why there is no status. */
   readonly unasked: string;
   /** As `ArchiveAccess.receivedBytes`. */
@@ -95,7 +95,7 @@ export async function openArchive(
   return { ...opened, status, claim, unasked };
 }
 
-function claimOf({ Timeline, StoredIndex, LagMs, To }: BackupStatus, url: string, nowMs: number): Claim {
+function claimOf({ Timeline, StoredIndex, LagMs, To }: BackupStatus, url: string, nowMs: number): BackupClaim {
   const unsentMs = LagMs === 0 ? undefined : nowMs - (LagMs ?? Infinity);
   return { timeline: Timeline, storedIndex: StoredIndex, isHere: To === shownUrl(url), unsentMs };
 }

@@ -1,13 +1,13 @@
 // `-datacenter` names the archive to read. It also chooses the servers to ask, but only if the agent knows that name.
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import type { Invocation } from "../../../cli/command.ts";
-import { type Client, createClient } from "../../../client/command-client.ts";
+import { type CommandClient, createClient } from "../../../client/command-client.ts";
 import { ClientError, type RequestOptions } from "../../../client/transport.ts";
 
 /** The datacenter that a command talks to. */
 export interface AskedDatacenter {
   readonly name: string;
-  readonly client: Client;
+  readonly client: CommandClient;
   /** The agent's datacenter. */
   readonly own: string;
 }
@@ -23,7 +23,7 @@ export async function askedDatacenter(call: Invocation, options: RequestOptions 
 }
 
 /** A server that has just started may not list its primary, or the source of its keys, yet. */
-async function copiesFrom({ operator }: Client, name: string, options: RequestOptions): Promise<boolean> {
+async function copiesFrom({ operator }: CommandClient, name: string, options: RequestOptions): Promise<boolean> {
   try {
     const { PrimaryDatacenter, Links } = await operator.replication(options);
     return PrimaryDatacenter === name || Links.some(({ SourceDatacenter }) => SourceDatacenter === name);
@@ -34,7 +34,7 @@ async function copiesFrom({ operator }: Client, name: string, options: RequestOp
   }
 }
 
-async function clientOf(call: Invocation, datacenter: string): Promise<Client> {
+async function clientOf(call: Invocation, datacenter: string): Promise<CommandClient> {
   if (datacenter === call.flags.string("datacenter")) return call.client();
   return createClient({ ...(await connectionOf(call.io, call.flags)), datacenter: datacenter || undefined });
 }

@@ -1,6 +1,6 @@
 // `backup`: the commands that read the archive of continuous backups. Their code is loaded when they run.
 import { accessFlag, forceRestoreFlag } from "../../../cli/access-flag.ts";
-import type { Command } from "../../../cli/command.ts";
+import type { CliCommand } from "../../../cli/command.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { archiveFlags } from "./archive-flags.ts";
 
@@ -17,7 +17,7 @@ PROCONSUL_BACKUP_URL or asks the agent.`;
 const shared = { operands: "[options] [URL]", http: true };
 
 /** The group and its commands. */
-export const backupCommands: readonly Command[] = [
+export const backupCommands: readonly CliCommand[] = [
   { name: "backup", synopsis: "Lists, verifies and restores continuous backups" },
   {
     ...shared,

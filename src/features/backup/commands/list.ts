@@ -4,21 +4,21 @@ import { localTime } from "../../../cli/moment.ts";
 import { columns } from "../../../cli/table.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import type { Archive } from "../archive/archive-and-encryption.ts";
-import { ArchiveDamaged, asDamage, type Position } from "../archive/format.ts";
+import { ArchiveDamaged, asDamage, type LogPosition } from "../archive/format.ts";
 import { holesIn } from "../archive/chain-runs.ts";
-import { chainOf, endOf, type Run, runsOf, type Survey, survey } from "../archive/list-contents.ts";
+import { chainOf, endOf, type ArchiveRun, runsOf, type ArchiveSurvey, survey } from "../archive/list-contents.ts";
 import { selectRuns } from "../archive/timelines.ts";
 import { openArchive, whileReading } from "./archive-flags.ts";
 import { checkEnds } from "./proof-report.ts";
 
 /** A snapshot, and the runs that build on it. */
 interface Period {
-  readonly first: Run;
-  end: Position;
+  readonly first: ArchiveRun;
+  end: LogPosition;
   bytes: number;
   readonly keyIds: Set<string>;
   /** The run with the next snapshot, if the log leads to it. */
-  next: Run | null;
+  next: ArchiveRun | null;
   hasHole: boolean;
 }
 
@@ -57,9 +57,14 @@ export async function listBackups(call: Invocation): Promise<number> {
   return damage.length === 0 ? 0 : 1;
 }
 
-async function periodsOf(archive: Archive, found: Survey, timeline: string, damage: string[]): Promise<Period[]> {
-  const periods = new Map<Run, Period>();
-  const periodOf = (run: Run): Period => periods.get(chainOf(run)[0]) as Period;
+async function periodsOf(
+  archive: Archive,
+  found: ArchiveSurvey,
+  timeline: string,
+  damage: string[],
+): Promise<Period[]> {
+  const periods = new Map<ArchiveRun, Period>();
+  const periodOf = (run: ArchiveRun): Period => periods.get(chainOf(run)[0]) as Period;
   const holes = await holesIn(archive, found, timeline);
   for (const run of runsOf(found, timeline)) {
     if (run.manifest !== null) {
@@ -95,7 +100,7 @@ function rowOf(period: Period): string[] {
   const to = next?.record.start ?? period.end;
   const size = bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
   // Rounded up, so that -at accepts the time that is shown.
-  const time = ({ atMs }: Position): string => localTime(Math.ceil(atMs / 1000) * 1000);
+  const time = ({ atMs }: LogPosition): string => localTime(Math.ceil(atMs / 1000) * 1000);
   return [time(from), time(to), `${from.index}-${to.index}`, size, [...keyIds].join(), stateOf(period)];
 }
 

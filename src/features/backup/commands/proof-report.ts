@@ -2,15 +2,15 @@
 import type { Invocation } from "../../../cli/command.ts";
 import { ArchiveDamaged } from "../archive/format.ts";
 import { absence, checkedEnd } from "../archive/chain-runs.ts";
-import type { Run, Survey } from "../archive/list-contents.ts";
+import type { ArchiveRun, ArchiveSurvey } from "../archive/list-contents.ts";
 import type { OpenArchive } from "./archive-flags.ts";
 
 /** Checks the end of each timeline among these runs, and prints where it is. Returns the damage. */
 export async function checkEnds(
   call: Invocation,
   opened: OpenArchive,
-  found: Survey,
-  runs: readonly Run[],
+  found: ArchiveSurvey,
+  runs: readonly ArchiveRun[],
 ): Promise<string[]> {
   const { archive, claim } = opened;
   const absent = opened.timeline === "" ? absence(found, claim) : null;
@@ -24,7 +24,13 @@ export async function checkEnds(
 }
 
 /** Call it once the end of a timeline has passed all checks. @param index where it ends */
-export function printEnd(call: Invocation, opened: OpenArchive, found: Survey, timeline: string, index: number): void {
+export function printEnd(
+  call: Invocation,
+  opened: OpenArchive,
+  found: ArchiveSurvey,
+  timeline: string,
+  index: number,
+): void {
   const { claim, status, unasked } = opened;
   const end = `Timeline ${timeline} ends at index ${index}.`;
   if (claim?.timeline === timeline && claim.storedIndex > 0) {

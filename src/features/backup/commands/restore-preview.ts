@@ -2,7 +2,7 @@
 import { count } from "../../../causes/words.ts";
 import type { Invocation } from "../../../cli/command.ts";
 import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
-import type { Client } from "../../../client/command-client.ts";
+import type { CommandClient } from "../../../client/command-client.ts";
 import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import { isOverdue } from "../../../state/kv-deadlines.ts";
@@ -22,7 +22,7 @@ type Named = readonly [kind: string, name: string];
  */
 export async function printChanges(
   call: Invocation,
-  client: Client,
+  client: CommandClient,
   backup: StateSnapshot,
   access: AccessReport | null,
 ): Promise<void> {

@@ -5,13 +5,13 @@ import { localTime } from "../../../cli/moment.ts";
 import { previewAccess, protectionOf, restoreFile } from "../../../cli/restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
 import { fetchSnapshot, recordsOf, restoreErrorText } from "../../../cli/snapshot-file.ts";
-import type { Client } from "../../../client/command-client.ts";
+import type { CommandClient } from "../../../client/command-client.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
-import type { Claim } from "../archive/chain-runs.ts";
+import type { BackupClaim } from "../archive/chain-runs.ts";
 import { indexAfterRestore, stateToRestore } from "../archive/state-for-restore.ts";
 import { openArchive } from "./archive-flags.ts";
 import { type AskedDatacenter, askedDatacenter } from "./asked-datacenter.ts";
@@ -86,7 +86,7 @@ function accessIn(view: StateSnapshot): Promise<Uint8Array> {
 }
 
 /** The datacenter's timeline, for a token that may not read the status, or a leader whose backups are off. */
-async function claimInState(call: Invocation, client: Client): Promise<Claim | undefined> {
+async function claimInState(call: Invocation, client: CommandClient): Promise<BackupClaim | undefined> {
   const { state } = await unpackSnapshotFile(await fetchSnapshot(call, client));
   for (const row of recordsOf(state)) if (row.table === "timeline") return { timeline: row.record.ID, storedIndex: 0 };
   return undefined;

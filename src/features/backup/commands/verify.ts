@@ -5,7 +5,7 @@ import { errorText } from "../../../cli/error-text.ts";
 import { type Archive, wrongKey } from "../archive/archive-and-encryption.ts";
 import { holeInNewest } from "../archive/chain-runs.ts";
 import { canReplay, proveNew, recordProof, verify } from "../archive/proof.ts";
-import { chainOf, type Run, type Survey, survey } from "../archive/list-contents.ts";
+import { chainOf, type ArchiveRun, type ArchiveSurvey, survey } from "../archive/list-contents.ts";
 import { selectRuns } from "../archive/timelines.ts";
 import { openArchive, whileReading } from "./archive-flags.ts";
 import { checkEnds } from "./proof-report.ts";
@@ -32,8 +32,13 @@ export async function verifyBackups(call: Invocation): Promise<number> {
   return failures.length === 0 ? 0 : 1;
 }
 
-async function verifyNew(call: Invocation, archive: Archive, found: Survey, runs: readonly Run[]): Promise<string[]> {
-  const [newest] = chainOf(runs.at(-1) as Run);
+async function verifyNew(
+  call: Invocation,
+  archive: Archive,
+  found: ArchiveSurvey,
+  runs: readonly ArchiveRun[],
+): Promise<string[]> {
+  const [newest] = chainOf(runs.at(-1) as ArchiveRun);
   if (!canReplay(archive, newest)) return keyErrors(archive, [newest]);
   const proofs = await proveNew(archive, runs, call.io.wall());
   call.print(`Proved ${count(proofs.filter(({ damage }) => damage === "").length, "new snapshot")}.`);
@@ -43,7 +48,12 @@ async function verifyNew(call: Invocation, archive: Archive, found: Survey, runs
   return [...[...proofs, newest.proof].map((proof) => proof?.damage ?? ""), lost?.message ?? ""].filter(Boolean);
 }
 
-async function verifyAll(call: Invocation, archive: Archive, found: Survey, runs: readonly Run[]): Promise<string[]> {
+async function verifyAll(
+  call: Invocation,
+  archive: Archive,
+  found: ArchiveSurvey,
+  runs: readonly ArchiveRun[],
+): Promise<string[]> {
   const { damage, proofs, locked } = await verify(archive, found, runs, call.io.wall());
   if (damage.length === 0 && proofs.size > 0)
     call.print(
@@ -58,7 +68,7 @@ async function verifyAll(call: Invocation, archive: Archive, found: Survey, runs
   return [...damage, ...keyErrors(archive, locked)];
 }
 
-function keyErrors(archive: Archive, runs: readonly Run[]): string[] {
+function keyErrors(archive: Archive, runs: readonly ArchiveRun[]): string[] {
   const missing = runs.map(({ object }) => object.keyId).filter((id) => !archive.canOpen(id));
   return missing.map((id) => wrongKey("Not verified: part of the archive", id).message);
 }

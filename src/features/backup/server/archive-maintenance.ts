@@ -6,7 +6,7 @@ import { messageOf } from "../../../util/error-reason.ts";
 import { holeInNewest } from "../archive/chain-runs.ts";
 import { unproven } from "../archive/proof.ts";
 import { expire } from "../archive/retention.ts";
-import { type Run, runsOf, type Survey, survey } from "../archive/list-contents.ts";
+import { type ArchiveRun, runsOf, type ArchiveSurvey, survey } from "../archive/list-contents.ts";
 import { meetOthers } from "../archive/timelines.ts";
 import { type LeadingHost } from "./host.ts";
 import type { Prover } from "./prover.ts";
@@ -82,7 +82,7 @@ export class ArchiveMaintenance {
     const { archive, timeline, config, platform, log } = this.#host;
     let found = await this.#look(true);
     const pauseMs = await this.#meet(found);
-    const open = (): Run[] => (this.#prover.isOn ? unproven(archive, runsOf(found, timeline)) : []);
+    const open = (): ArchiveRun[] => (this.#prover.isOn ? unproven(archive, runsOf(found, timeline)) : []);
     // Snapshots that are stored meanwhile get a round of their own.
     const newest = open().at(-1)?.record.number ?? 0;
     const isOpen = (): boolean => !this.#isStopped && open().some(({ record }) => record.number <= newest);
@@ -103,7 +103,7 @@ export class ArchiveMaintenance {
   }
 
   /** Warns of other datacenters that write under this one's name. Returns when to look again. */
-  async #meet(found: Survey): Promise<number> {
+  async #meet(found: ArchiveSurvey): Promise<number> {
     const { archive, timeline, platform, log } = this.#host;
     for (const other of await meetOthers(archive, found, timeline)) {
       if (this.#others.has(other)) continue;
@@ -115,7 +115,7 @@ export class ArchiveMaintenance {
     return isNew && found.records.some((record) => record.timeline !== timeline) ? NOTICED_MS : HOUR_MS;
   }
 
-  async #look(findsHoles = false): Promise<Survey> {
+  async #look(findsHoles = false): Promise<ArchiveSurvey> {
     const { archive, timeline, platform, log, countFailure } = this.#host;
     const found = await survey(archive);
     const snapshots = runsOf(found, timeline).filter(({ manifest }) => manifest !== null);

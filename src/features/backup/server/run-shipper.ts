@@ -14,8 +14,8 @@ import { messageOf } from "../../../util/error-reason.ts";
 import {
   ArchiveDamaged,
   asDamage,
-  type Link,
-  type Position,
+  type RunOffset,
+  type LogPosition,
   type Quiet,
   runName,
   type RunRecord,
@@ -39,11 +39,11 @@ interface Saved {
   /** Changes with the archive, the timeline and the key. */
   readonly place: string;
   readonly cursor: RunCursor;
-  readonly snapshot: Position;
+  readonly snapshot: LogPosition;
 }
 
 interface Captured {
-  readonly start: Position;
+  readonly start: LogPosition;
   readonly origin: string;
   readonly quiet: Quiet;
   readonly store: StateStore;
@@ -67,11 +67,11 @@ export class Shipping {
   readonly #driver: MachineHost<ShipperInput, ShipperEffect>;
   readonly #term: number;
   /** The state and the log at the start. The log may be compacted before the end of the archive is found. */
-  readonly #before: { end: Position; restoredIndex: number; baseTerm: number | null; entries: Entry[] };
+  readonly #before: { end: LogPosition; restoredIndex: number; baseTerm: number | null; entries: Entry[] };
   #writer: RunWriter | null = null;
   #captured: Captured | null = null;
   /** The snapshot that the current run builds on. Null while the next one is being written. */
-  #snapshot: Position | null = null;
+  #snapshot: LogPosition | null = null;
   #alarm: Timer | null = null;
   /** The log index of the last command or restore. */
   #lastWrite: number;
@@ -170,7 +170,7 @@ export class Shipping {
     return { afterLogIndex: this.#lastWrite, untilMs: this.#host.platform.wall() };
   }
 
-  #now(): Position {
+  #now(): LogPosition {
     const { server, platform } = this.#host;
     const { appliedIndex: logIndex, state } = server;
     return { logIndex, term: this.#term, index: state.lastIndex, hash: state.hash(), atMs: platform.wall() };
@@ -272,7 +272,10 @@ export class Shipping {
     return true;
   }
 
-  async #begin({ start, origin, quiet }: Omit<Captured, "store" | "records">, parent: Link | null): Promise<RunWriter> {
+  async #begin(
+    { start, origin, quiet }: Omit<Captured, "store" | "records">,
+    parent: RunOffset | null,
+  ): Promise<RunWriter> {
     const { archive, timeline, server, platform, config } = this.#host;
     if (!config.allowsPlaintext && this.#writer === null) await refuseNewPlaintext(archive);
     this.#snapshot = null;
@@ -331,14 +334,14 @@ export class Shipping {
     return this.#continuation(backlog, snapshot, cursor.end.bytes);
   }
 
-  #continuation(backlog: ShippedEntry[], snapshot: Position, bytes: number): Continuation {
+  #continuation(backlog: ShippedEntry[], snapshot: LogPosition, bytes: number): Continuation {
     const { end } = this.#before;
     const snapshotAgeMs = Math.max(0, end.atMs - snapshot.atMs);
     return { backlog, snapshotAgeMs, entries: end.logIndex - backlog.length - snapshot.logIndex, bytes };
   }
 
   /** The entries from a position to the start of this shipper. Null if they are gone or do not follow from it. */
-  #backlogAfter(position: Position): ShippedEntry[] | null {
+  #backlogAfter(position: LogPosition): ShippedEntry[] | null {
     const { end, entries, baseTerm, restoredIndex } = this.#before;
     const from = entries.length - (end.logIndex - position.logIndex);
     // A recovery from a lost quorum can discard entries that the archive already has.

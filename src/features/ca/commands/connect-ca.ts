@@ -1,12 +1,12 @@
 // `connect ca`: reads and changes the configuration of the service CA.
 // https://developer.hashicorp.com/consul/commands/connect/ca
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { failed } from "../../../cli/error-text.ts";
 import { parseJsonText, readText } from "../../../cli/text-input.ts";
 import type { CaConfiguration } from "../../../types/ca.ts";
 import { stringifyJson } from "../../../util/json.ts";
 
-const getConfig: Command = {
+const getConfig: CliCommand = {
   name: "connect ca get-config",
   synopsis: "Prints the configuration of the service CA",
   http: true,
@@ -16,7 +16,7 @@ const getConfig: Command = {
   },
 };
 
-const setConfig: Command = {
+const setConfig: CliCommand = {
   name: "connect ca set-config",
   synopsis: "Configures the service CA, or rotates its root",
   flags: [
@@ -57,7 +57,7 @@ function parsed(text: string): Partial<CaConfiguration> {
 }
 
 /** The `connect` commands. */
-export const connectCa: readonly Command[] = [
+export const connectCa: readonly CliCommand[] = [
   { name: "connect", synopsis: "Manages the certificates of services" },
   { name: "connect ca", synopsis: "Shows and changes the service CA" },
   getConfig,

@@ -1,6 +1,6 @@
 // `tls ca create` and `tls cert create`: a small CA in files, with Consul's file names.
 // https://developer.hashicorp.com/consul/commands/tls
-import type { Command, Invocation } from "../../../cli/command.ts";
+import type { CliCommand, Invocation } from "../../../cli/command.ts";
 import { CliError, UsageError } from "../../../cli/command.ts";
 import { asciiFileText } from "../../../config/file-text.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
@@ -21,7 +21,7 @@ const domainFlag: FlagSpec = {
   usage: 'The domain of the cluster. The default is "consul".',
 };
 
-const caCreate: Command = {
+const caCreate: CliCommand = {
   name: "tls ca create",
   synopsis: "Creates a certificate authority (CA) for agents",
   help: `Writes a new CA to consul-agent-ca.pem and its key to consul-agent-ca-key.pem.
@@ -69,7 +69,7 @@ Existing files are never overwritten.
   },
 };
 
-const certCreate: Command = {
+const certCreate: CliCommand = {
   name: "tls cert create",
   synopsis: "Creates a certificate for a server, a client agent or the command line",
   help: `Writes a new certificate and key, signed by the CA from "tls ca create".
@@ -130,7 +130,7 @@ The files are numbered, as in dc1-server-consul-0.pem, and never overwritten.
 };
 
 /** The `tls` commands and their groups. */
-export const tls: readonly Command[] = [
+export const tls: readonly CliCommand[] = [
   { name: "tls", synopsis: "Creates certificate authorities and certificates" },
   { name: "tls ca", synopsis: "Creates certificate authorities" },
   { name: "tls cert", synopsis: "Creates certificates" },

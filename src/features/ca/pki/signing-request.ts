@@ -6,13 +6,13 @@ import { fromDer, fromPem, toDer, toPem } from "./encoding.ts";
 import { openKey } from "./key.ts";
 import { schemeOf, sign, verify } from "./signature.ts";
 import { alternativeNames, distinguishedName, readSubject } from "./subject.ts";
-import type { Names, Subject } from "./types.ts";
+import type { CertificateNames, CertificateSubject } from "./types.ts";
 
 const LABEL = "CERTIFICATE REQUEST";
 const EXTENSION_REQUEST = "1.2.840.113549.1.9.14";
 
 /** See `Pki.createRequest`. */
-export async function createRequest(privateKey: string, names: Partial<Names>): Promise<string> {
+export async function createRequest(privateKey: string, names: Partial<CertificateNames>): Promise<string> {
   const key = await openKey(privateKey);
   const extensions = alternativeNames(names);
   const attributes = new Attributes();
@@ -32,7 +32,7 @@ export async function createRequest(privateKey: string, names: Partial<Names>): 
 }
 
 /** See `Pki.readRequest`. */
-export async function readRequest(text: string): Promise<Subject> {
+export async function readRequest(text: string): Promise<CertificateSubject> {
   const request = fromDer(fromPem(text, LABEL)[0].der, CertificationRequest, "certificate request");
   const { subject, subjectPKInfo, attributes } = request.certificationRequestInfo;
   const signed = request.certificationRequestInfoRaw as ArrayBuffer;

@@ -18,7 +18,7 @@ import { formatIp, parseIp } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";
 import { fromDer, toDer, toPem } from "./encoding.ts";
 import { kindOf } from "./key.ts";
-import type { Names, Subject } from "./types.ts";
+import type { CertificateNames, CertificateSubject } from "./types.ts";
 
 const COMMON_NAME = "2.5.4.3";
 const TEXT_KINDS = ["dNSName", "iPAddress", "uniformResourceIdentifier", "rfc822Name"] as const;
@@ -66,7 +66,7 @@ export function alternativeNames({
   dnsNames = [],
   ipAddresses = [],
   uris = [],
-}: Partial<Names>): Extension[] {
+}: Partial<CertificateNames>): Extension[] {
   const names = [...dnsNames.map(dnsName), ...ipAddresses.map(ipName), ...uris.map(uriName)];
   if (names.length === 0 && !commonName) throw invalid("a certificate needs at least one name");
   if (names.length === 0) return [];
@@ -74,7 +74,7 @@ export function alternativeNames({
   return [extension(id_ce_subjectAltName, new SubjectAlternativeName(names), { critical: !commonName })];
 }
 
-function attributesOf(name: Name): Subject["attributes"] {
+function attributesOf(name: Name): CertificateSubject["attributes"] {
   return [...name].flatMap((part) => Array.from(part, ({ type, value }) => [type, value.toString()] as const));
 }
 
@@ -84,7 +84,11 @@ export function commonNameOf(name: Name): string {
 }
 
 /** Collects the key and every name. */
-export function readSubject(name: Name, publicKey: SubjectPublicKeyInfo, extensions: readonly Extension[]): Subject {
+export function readSubject(
+  name: Name,
+  publicKey: SubjectPublicKeyInfo,
+  extensions: readonly Extension[],
+): CertificateSubject {
   const names = [...(findExtension(extensions, id_ce_subjectAltName, SubjectAlternativeName) ?? [])];
   const ofKind = (kind: (typeof TEXT_KINDS)[number]): string[] => names.flatMap((each) => each[kind] ?? []);
   return {

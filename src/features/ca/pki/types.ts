@@ -11,9 +11,9 @@ export interface Pki {
   /** Prepares a CA for signing. Refuses a certificate that is not a CA's, and a key that does not belong to it. */
   openAuthority(certificate: string, privateKey: string): Promise<Authority>;
   /** Returns a `CERTIFICATE REQUEST`. */
-  createRequest(privateKey: string, names: Partial<Names>): Promise<string>;
+  createRequest(privateKey: string, names: Partial<CertificateNames>): Promise<string>;
   /** Parses a signing request and verifies its signature. The caller decides whether its names are allowed. */
-  readRequest(request: string): Promise<Subject>;
+  readRequest(request: string): Promise<CertificateSubject>;
   /** Parses the first certificate in the text, without verifying it. */
   readCertificate(text: string): CertificateInfo;
   /** Parses all certificates in the text, without verifying them. There must be at least one. */
@@ -46,7 +46,7 @@ export interface KeyKind {
 }
 
 /** A subject's common name, which may be empty, and its alternative names. */
-export interface Names {
+export interface CertificateNames {
   commonName: string;
   dnsNames: readonly string[];
   ipAddresses: readonly string[];
@@ -62,20 +62,20 @@ export interface Terms {
 }
 
 /** The content of a CA certificate. */
-export interface AuthorityOptions extends Partial<Names>, Terms {
+export interface AuthorityOptions extends Partial<CertificateNames>, Terms {
   commonName: string;
   /** Limits the CA to these DNS domains and their subdomains. */
   permittedDomains?: readonly string[];
 }
 
 /** The content of a leaf certificate. */
-export interface LeafOptions extends Partial<Names>, Terms {
+export interface LeafOptions extends Partial<CertificateNames>, Terms {
   /** The sides of a TLS connection that may use it. The default is both. An empty list sets no limit. */
   usages?: readonly ("server" | "client")[];
 }
 
 /** The key and all the names in a certificate or signing request. */
-export interface Subject extends Names {
+export interface CertificateSubject extends CertificateNames {
   emails: readonly string[];
   /** The kind of each remaining alternative name, such as "otherName" or "directoryName". */
   otherNames: readonly string[];
@@ -90,7 +90,7 @@ export interface Subject extends Names {
 }
 
 /** A parsed certificate. Identifiers are lowercase hex bytes with colons, as in Consul's API, or "" if absent. */
-export interface CertificateInfo extends Subject, Terms {
+export interface CertificateInfo extends CertificateSubject, Terms {
   /** This certificate alone. */
   pem: string;
   issuerCommonName: string;

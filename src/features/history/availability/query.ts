@@ -12,7 +12,7 @@ import { checkForm, onlySearches, type SearchEndpoint } from "../endpoints/journ
 import { timeOf } from "../endpoints/journal-rows.ts";
 import type { JournalEntry, JournalHead, JournalScan, JournalView } from "../journal/rows.ts";
 import { type Blank, FirstResults } from "./first-results.ts";
-import { partsOf, ServiceHealth } from "./service-health.ts";
+import { partsOf, ServiceHealthTally } from "./service-health.ts";
 import { Strip } from "./strip.ts";
 
 const HOUR_MS = 3_600_000;
@@ -95,7 +95,7 @@ export async function availabilityOf(
     return isVisible;
   };
 
-  const health = new ServiceHealth();
+  const health = new ServiceHealthTally();
   let records = 0;
   const isDue = (): boolean => ++records % SLICE_RECORDS === 0;
   for (const { Service: instance } of present) {
@@ -173,7 +173,7 @@ export async function availabilityOf(
 }
 
 /** The step keeps no record alive, because an output can be large. */
-function checkStep(health: ServiceHealth, key: string, check: HealthCheck | null, blank?: Blank): () => void {
+function checkStep(health: ServiceHealthTally, key: string, check: HealthCheck | null, blank?: Blank): () => void {
   const state = check && { CheckID: check.CheckID, Status: check.Status, ServiceID: check.ServiceID };
   return () => health.setCheck(key, state, blank?.isWait);
 }

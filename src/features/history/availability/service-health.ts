@@ -50,7 +50,7 @@ function levelOf({ CheckID, Status }: CheckState): number {
 export const partsOf = (key: string): [node: string, id: string] => key.split("\0") as [string, string];
 
 /** The instances of a service, with the checks that do not pass. Keys are those of the store's rows. */
-export class ServiceHealth {
+export class ServiceHealthTally {
   readonly #nodes = new Map<string, NodeHealth>();
   readonly #failing = new Map<string, { owner: string; level: number }>();
   readonly #instances = noCounts();

@@ -1,7 +1,7 @@
 // `diff`: reads a subject at an earlier moment and now, and prints the difference. `undo` shows its plan the same way.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
-import type { Client } from "../../../client/command-client.ts";
+import type { CommandClient } from "../../../client/command-client.ts";
 import type { Read, ReadOptions } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";
 import { sameData } from "../../../state/deep-equal.ts";
@@ -10,7 +10,7 @@ import type { ConfigEntry, HealthCheck, Node, NodeService } from "../../../types
 import { text } from "../../../util/bytes.ts";
 import { isSecret, shownRecord } from "../../../util/secrets.ts";
 import { without } from "../journal/kept-records.ts";
-import { entryName, type Subject, subjectOf } from "./subject-operands.ts";
+import { entryName, type CommandSubject, subjectOf } from "./subject-operands.ts";
 import { changedLines, recordLines, valueLines } from "./text-diff.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
@@ -52,8 +52,8 @@ export function differences(from: Items, to: Items): string[] {
 
 /** Reads a key or a folder. */
 export async function readKeyValues(
-  { kv }: Client,
-  { name, recurse }: Subject,
+  { kv }: CommandClient,
+  { name, recurse }: CommandSubject,
   options: ReadOptions,
 ): Promise<Read<Map<string, KeyValue>>> {
   const read = await (recurse ? kv.list(name, options) : kv.get(name, options));
@@ -64,7 +64,7 @@ export async function readKeyValues(
 export const keyItems = (entries: ReadonlyMap<string, KeyValue>): Items =>
   new Map([...entries].flatMap(([key, entry]) => (entry.ExpiresAt === undefined ? [[key, keyItem(entry)]] : [])));
 
-async function readKeys(client: Client, subject: Subject, options: ReadOptions): Promise<Read<Items>> {
+async function readKeys(client: CommandClient, subject: CommandSubject, options: ReadOptions): Promise<Read<Items>> {
   const read = await readKeyValues(client, subject, options);
   return { ...read, value: keyItems(read.value) };
 }
@@ -85,14 +85,22 @@ export function entryItems(entries: ConfigEntry | readonly ConfigEntry[] | null)
   return new Map([entries ?? []].flat().map((entry) => [`${entry.Kind}/${entry.Name}`, item(entry)]));
 }
 
-async function readEntries({ config }: Client, subject: Subject, options: ReadOptions): Promise<Read<Items>> {
+async function readEntries(
+  { config }: CommandClient,
+  subject: CommandSubject,
+  options: ReadOptions,
+): Promise<Read<Items>> {
   const [kind, name] = entryName(subject);
   if (kind === "") throw new UsageError("Missing KIND or KIND/NAME argument");
   const read = await (name === "" ? config.list(kind, options) : config.get(kind, name, options));
   return { ...read, value: entryItems(read.value) };
 }
 
-async function readHealth({ health }: Client, { name }: Subject, options: ReadOptions): Promise<Read<Items>> {
+async function readHealth(
+  { health }: CommandClient,
+  { name }: CommandSubject,
+  options: ReadOptions,
+): Promise<Read<Items>> {
   const status = ({ CheckID, Status }: Pick<HealthCheck, "CheckID" | "Status">): string => `${CheckID}: ${Status}`;
   if (name === "") {
     const all = await health.state("any", options);
@@ -110,7 +118,11 @@ async function readHealth({ health }: Client, { name }: Subject, options: ReadOp
   };
 }
 
-async function readCatalog({ transport }: Client, { name }: Subject, options: ReadOptions): Promise<Read<Items>> {
+async function readCatalog(
+  { transport }: CommandClient,
+  { name }: CommandSubject,
+  options: ReadOptions,
+): Promise<Read<Items>> {
   // No other route has all nodes with their services.
   const read = await transport.read<(Node & { Services: NodeService[] | null })[]>("internal/ui/nodes", options);
   const value = new Map<string, Item>();

@@ -12,10 +12,10 @@ import { rowOf, timeOf } from "../endpoints/journal-rows.ts";
 import { forgetEvent, keptChange, without } from "../journal/kept-records.ts";
 import { withoutInterimValues } from "../journal/lasting-keys.ts";
 import { inRange } from "../journal/rows.ts";
-import { kindsFor, type Subject } from "./subject-operands.ts";
+import { kindsFor, type CommandSubject } from "./subject-operands.ts";
 
 /** Reads a history from the archive that `-archive` names. */
-export async function archivedHistory(call: Invocation, subject: Subject, limit: number): Promise<History> {
+export async function archivedHistory(call: Invocation, subject: CommandSubject, limit: number): Promise<History> {
   const [since, until] = [call.moment("since"), call.moment("until")].map((text) =>
     text === undefined ? undefined : parseMoment(text, call.io.wall()),
   );
@@ -85,7 +85,7 @@ export async function archivedHistory(call: Invocation, subject: Subject, limit:
   };
 }
 
-function selectionOf(subject: Subject): HistorySelection {
+function selectionOf(subject: CommandSubject): HistorySelection {
   const { area, name, recurse } = subject;
   const kinds = kindsFor(subject);
   const named = area === "health" ? "health/service" : area === "catalog" ? "catalog/node" : (area as HistorySubject);

@@ -1,6 +1,6 @@
 // The commands that look at the past: `history`, `history forget`, `diff` and `undo`.
 import { accessFlag, forceRestoreFlag } from "../../../cli/access-flag.ts";
-import type { Command } from "../../../cli/command.ts";
+import type { CliCommand } from "../../../cli/command.ts";
 import { yesFlag } from "../../../cli/confirm.ts";
 import { formatFlag } from "../../../cli/format-flag.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
@@ -17,7 +17,7 @@ const MOMENTS =
 const shared = { http: true, flagsAnywhere: true };
 
 /** The rows of the command table. */
-export const historyCommands: readonly Command[] = [
+export const historyCommands: readonly CliCommand[] = [
   {
     ...shared,
     name: "history",

@@ -6,7 +6,7 @@ import { printableLine } from "../../../cli/escape-control-characters.ts";
 import type { History } from "../../../types/journal.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { rowsTable } from "./print-rows.ts";
-import { historyOf, type Subject, subjectOf } from "./subject-operands.ts";
+import { historyOf, type CommandSubject, subjectOf } from "./subject-operands.ts";
 
 const PAGE_ROWS = 1000;
 const THINNED =
@@ -45,7 +45,7 @@ export async function listHistory(call: Invocation): Promise<number> {
   return 0;
 }
 
-async function fromAgent(call: Invocation, subject: Subject, limit: number): Promise<History> {
+async function fromAgent(call: Invocation, subject: CommandSubject, limit: number): Promise<History> {
   const client = await call.client();
   const options = { ...call.reads, since: call.moment("since") };
   const Rows: History["Rows"] = [];

@@ -6,7 +6,7 @@ import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { accessOf } from "../../../cli/access-flag.ts";
 import { protectionOf } from "../../../cli/restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
-import type { Client } from "../../../client/command-client.ts";
+import type { CommandClient } from "../../../client/command-client.ts";
 import { decodeBase64 } from "../../../client/json.ts";
 import { segments } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";
@@ -19,7 +19,7 @@ import { hasNewHolder } from "../endpoints/search-undo-forget.ts";
 import { skipTest } from "../endpoints/keys-for-undo.ts";
 import { differences, entryItems, keyItems, readKeyValues } from "./diff.ts";
 import { rowsTable } from "./print-rows.ts";
-import { entryName, historyOf, type Subject, subjectOf } from "./subject-operands.ts";
+import { entryName, historyOf, type CommandSubject, subjectOf } from "./subject-operands.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key counts as absent, and may be replaced" }>;
 
@@ -62,7 +62,11 @@ export async function undoChange(call: Invocation): Promise<number> {
 }
 
 /** The moment to go back to, and a title that names it. */
-async function targetOf(call: Invocation, client: Client, subject: Subject): Promise<{ at: string; title: string }> {
+async function targetOf(
+  call: Invocation,
+  client: CommandClient,
+  subject: CommandSubject,
+): Promise<{ at: string; title: string }> {
   const name = subject.name || "/";
   const at = call.moment("at");
   const end = subject.area === "kv" && subject.recurse ? ", except that keys with a TTL do not come back:" : ":";
@@ -89,8 +93,8 @@ async function targetOf(call: Invocation, client: Client, subject: Subject): Pro
 
 /** The keys as they were. A folder may lack those in `skipped`. */
 async function pastKeys(
-  client: Client,
-  subject: Subject,
+  client: CommandClient,
+  subject: CommandSubject,
   at: string,
 ): Promise<{ index: Uint64; value: Map<string, KeyValue>; skipped: KeyRange[] }> {
   try {
@@ -112,7 +116,7 @@ async function pastKeys(
   }
 }
 
-async function planKeys(call: Invocation, client: Client, subject: Subject): Promise<Plan> {
+async function planKeys(call: Invocation, client: CommandClient, subject: CommandSubject): Promise<Plan> {
   const { name, recurse } = subject;
   if (!call.args[1]) throw new UsageError('Missing KEY argument. For all keys, use "/".');
   const now = await readKeyValues(client, subject, {});
@@ -143,7 +147,7 @@ async function planKeys(call: Invocation, client: Client, subject: Subject): Pro
   };
 }
 
-async function planEntry(call: Invocation, client: Client, subject: Subject): Promise<Plan> {
+async function planEntry(call: Invocation, client: CommandClient, subject: CommandSubject): Promise<Plan> {
   const { config } = client;
   const [kind, name] = entryName(subject);
   if (name === "") throw new UsageError("Missing KIND/NAME argument, such as service-defaults/web");
@@ -158,7 +162,7 @@ async function planEntry(call: Invocation, client: Client, subject: Subject): Pr
   };
 }
 
-async function planRestore(call: Invocation, client: Client, { name }: Subject): Promise<Plan> {
+async function planRestore(call: Invocation, client: CommandClient, { name }: CommandSubject): Promise<Plan> {
   const { history } = client;
   if (name !== "" || call.flags.has("at"))
     throw new UsageError("Only the last restore can be undone, so give neither a name nor -at");

@@ -12,20 +12,20 @@ import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { equal, text } from "../../../util/bytes.ts";
 import { isSecret, isSecretName, shownRecord } from "../../../util/secrets.ts";
 import { isForgotten, without } from "../journal/kept-records.ts";
-import { LeftOut } from "../journal/later-values.ts";
+import { OmittedValue } from "../journal/later-values.ts";
 import type { JournalEntry, JournalHead } from "../journal/rows.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "shown on the row that gave a key its TTL" }>;
 
 /** Programs expect only `JournalKind`. So rows of alerts are sent only to those who ask for that kind. */
-export type RowKind = JournalKind | "alert";
+export type JournalRowKind = JournalKind | "alert";
 
 /** Whether a request for these kinds gets a row. An empty list means the usual kinds. */
-export const isAskedFor = (kinds: readonly RowKind[], kind: RowKind): boolean =>
+export const isAskedFor = (kinds: readonly JournalRowKind[], kind: JournalRowKind): boolean =>
   kinds.length === 0 ? kind !== "alert" : kinds.includes(kind);
 
 /** For each table with visible rows: its kind, the fields that form a row's `Key`, and the fields to leave out. */
-const SHOWN = new Map<string, readonly [kind: RowKind, names: readonly string[], omitted?: readonly string[]]>([
+const SHOWN = new Map<string, readonly [kind: JournalRowKind, names: readonly string[], omitted?: readonly string[]]>([
   ["kv", ["kv", ["Key"]]],
   ["nodes", ["node", ["Node"]]],
   ["services", ["service", ["Node", "ID"]]],
@@ -43,7 +43,7 @@ const SHOWN = new Map<string, readonly [kind: RowKind, names: readonly string[],
 ]);
 
 /** The kind of a table's rows, if they are shown. */
-export const kindOf = (table: string): RowKind | undefined => SHOWN.get(table)?.[0];
+export const kindOf = (table: string): JournalRowKind | undefined => SHOWN.get(table)?.[0];
 
 /** Formats a time of the journal. */
 export const timeOf = (ms: number): string => new Date(ms).toISOString();
@@ -79,7 +79,7 @@ export function rowOf(
 function shownKey(entry: KVEntry, bytesMax: number): object {
   const { Value, ...rest } = entry;
   if (isForgotten(entry)) return { ...rest, Withheld: "forgotten" };
-  const isLarge = Value.length > bytesMax || Value instanceof LeftOut;
+  const isLarge = Value.length > bytesMax || Value instanceof OmittedValue;
   const isHidden = isLarge ? isSecretName(entry.Key) : isSecret(entry.Key, text(Value));
   if (isHidden || isLarge) return { ...rest, Size: Value.length, Withheld: isHidden ? "secret" : "size" };
   return { ...entry, Value: Value.length === 0 ? null : encodeBase64(Value) };
@@ -133,7 +133,7 @@ const seesAcls = (rights: Rights): boolean => rights.allows("acl", "", "read");
 /** Like a listing, the journal reveals keys that the client did not name, so it needs the same permission. */
 const listsKey = (rights: Rights, { Key }: KVEntry): boolean => seesKey(rights, Key) && rights.meets(toList(Key));
 
-const SEES: Record<RowKind, (rights: Rights, record: never) => boolean> = {
+const SEES: Record<JournalRowKind, (rights: Rights, record: never) => boolean> = {
   kv: listsKey,
   forget: listsKey,
   restore: (rights) => seesAcls(rights) || rights.allows("operator", "", "read"),

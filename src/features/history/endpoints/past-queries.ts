@@ -4,7 +4,7 @@ import { operatorUsage } from "../../../endpoint/operator.ts";
 import { checkTxnLength } from "../../../endpoint/txn-permissions-and-limits.ts";
 import { txnRead } from "../../../endpoint/txn.ts";
 import type { KeyRange } from "../../../state/command.ts";
-import type { TxnOperation } from "../../../state/commands/txn.ts";
+import type { StoreTxnOperation } from "../../../state/commands/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uiKeyCounts, uiLocks } from "../../page/endpoints/keys.ts";
 import type { PastScope } from "../journal/past-store.ts";
@@ -41,7 +41,7 @@ export function pastReadOf(
     return { ...ofKeys("", true, false), tables: true };
   if (name === txnRead.name && Array.isArray(args)) {
     checkTxnLength(args);
-    const keys = (args as TxnOperation[]).flatMap((each) =>
+    const keys = (args as StoreTxnOperation[]).flatMap((each) =>
       each?.kind === "kv" ? [keyRange(each.key, each.verb === "get-tree")] : [],
     );
     return { keys: withoutOverlaps(keys), tables: keys.length < args.length, hasValues: true, hasFixedNeeds: false };

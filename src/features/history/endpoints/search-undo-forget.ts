@@ -8,7 +8,7 @@ import type { KeyRange } from "../../../state/command.ts";
 import { ifLasting } from "../../../state/kv-deadlines.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { TxnKVVerb, TxnOperation, TxnOutcome } from "../../../state/commands/txn.ts";
+import type { TxnKVVerb, StoreTxnOperation, StoreTxnOutcome } from "../../../state/commands/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HistorySubject, JournalRow } from "../../../types/journal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
@@ -21,7 +21,7 @@ import {
   kindOf,
   mayBeVisible,
   RowCollector,
-  type RowKind,
+  type JournalRowKind,
   rowOf,
   visibleRow,
   withoutOldValues,
@@ -46,7 +46,7 @@ export interface HistorySelection {
   /** `name` is a prefix of keys. */
   readonly recurse: boolean;
   /** Empty for the usual kinds. */
-  readonly kinds: readonly RowKind[];
+  readonly kinds: readonly JournalRowKind[];
 }
 
 /** The rows after the moment `since` and up to `until`. Both may be "". */
@@ -297,7 +297,7 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
       command: { type: "txn", operations },
       reply(result) {
         if (!result.ok) throw new OperationalError(result.error.code, result.error.message);
-        return (result.value as TxnOutcome).Errors === null;
+        return (result.value as StoreTxnOutcome).Errors === null;
       },
     };
   },
@@ -315,12 +315,12 @@ function isUndisturbed(state: StateStore, { key, recurse, cas, writes }: UndoArg
 }
 
 /** Each write compares again, because other entries may be on their way through the log. */
-function operationsOf(state: StateStore, { key, value, flags }: KeyWrite): TxnOperation[] {
+function operationsOf(state: StateStore, { key, value, flags }: KeyWrite): StoreTxnOperation[] {
   const problem = copyProblem(state, key, false);
   if (problem !== null) throw new OperationalError("permission-denied", problem);
   const entry = state.kvGet(key).value;
   const fields = { key, value: value ?? new Uint8Array(0), flags, index: entry?.ModifyIndex ?? 0, session: "" };
-  const as = (...verbs: TxnKVVerb[]): TxnOperation[] => verbs.map((verb) => ({ kind: "kv", verb, ...fields }));
+  const as = (...verbs: TxnKVVerb[]): StoreTxnOperation[] => verbs.map((verb) => ({ kind: "kv", verb, ...fields }));
   if (entry?.ExpiresAtMs === undefined) return as(value === null ? "delete-cas" : "cas");
   // `cas` would keep the deadline. To an undo, an expiring key is absent already.
   return value === null ? [] : as("check-index", "set");

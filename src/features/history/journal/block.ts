@@ -1,17 +1,17 @@
 // The encoding of journal rows. A block has two columns: the heads, which a search reads in full, and the bodies, of
 // which it decodes only those that it wants. Blocks are joined by concatenating their columns.
-import { type DecodeOptions, Decoder, Encoder } from "../../../codec/value.ts";
+import { type DecodeOptions, ValueDecoder, Encoder } from "../../../codec/value.ts";
 import type { Author } from "../../../state/command.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { LARGE_BYTES, type Pieces } from "../../../util/pieces.ts";
-import { LeftOut } from "./later-values.ts";
+import { OmittedValue } from "./later-values.ts";
 import type { JournalEntry, JournalHead, KeptChange } from "./rows.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "stored after a row's two sides, which never have one" }>;
 
 /** Encoded rows, oldest first. */
-export type Block = readonly [heads: Uint8Array, bodies: Pieces];
+export type JournalBlock = readonly [heads: Uint8Array, bodies: Pieces];
 
 /** A head, with the position of its body. */
 export interface PlacedHead extends JournalHead {
@@ -62,7 +62,7 @@ export class BlockWriter {
   }
 
   /** Returns the rows, and starts a new block. */
-  take(): Block {
+  take(): JournalBlock {
     const block = [this.#heads.copy(), [...this.#pieces, this.#bodies.copy()]] as const;
     this.#heads.reset();
     this.#bodies.reset();
@@ -83,9 +83,9 @@ export class BlockWriter {
   }
 
   /** @param value null if it is forgotten or not kept. */
-  #writeValue(value: Uint8Array | LeftOut | null): void {
+  #writeValue(value: Uint8Array | OmittedValue | null): void {
     const bodies = this.#bodies;
-    if (value instanceof LeftOut) return bodies.write(value.length);
+    if (value instanceof OmittedValue) return bodies.write(value.length);
     if (value === null || value.length < LARGE_BYTES) return bodies.write(value);
     bodies.writeBinaryHead(value.length);
     this.#pieces.push(bodies.copy(), value);
@@ -105,12 +105,12 @@ function writeHead(heads: Encoder, index: number, atMs: number, table: string, k
   heads.write(bytes);
 }
 
-function readKey(body: Decoder, Key: string): object | null {
+function readKey(body: ValueDecoder, Key: string): object | null {
   const LockIndex = body.read();
   if (LockIndex === null) return null;
   const Flags = body.read();
   const stored = body.read();
-  const Value = typeof stored === "number" ? new LeftOut(stored) : stored;
+  const Value = typeof stored === "number" ? new OmittedValue(stored) : stored;
   const Session = body.read();
   const CreateIndex = body.read();
   const ModifyIndex = body.read();
@@ -121,7 +121,7 @@ function readKey(body: Decoder, Key: string): object | null {
 
 /** Decodes a column of heads. */
 export async function readHeads(column: Uint8Array, pause: () => Promise<void>): Promise<PlacedHead[]> {
-  const decoder = new Decoder(column);
+  const decoder = new ValueDecoder(column);
   const heads: PlacedHead[] = [];
   for (let offset = 0; !decoder.done;) {
     const head = {
@@ -144,7 +144,7 @@ export function readEntry(
   bodies: Uint8Array,
   options?: DecodeOptions,
 ): JournalEntry {
-  const body = new Decoder(bodies.subarray(offset, offset + bytes), options);
+  const body = new ValueDecoder(bodies.subarray(offset, offset + bytes), options);
   const by = (body.read() ?? undefined) as Author | undefined;
   const record = (): object | null => (table === "kv" ? readKey(body, key) : (body.read() as object | null));
   const entry = { index, atMs, by, table, key, before: record(), after: record() };

@@ -9,7 +9,7 @@ import { BlockWriter, type PlacedHead, readEntry, readHeads } from "./block.ts";
 import { type JournalHost, pause } from "./host.ts";
 import { isForgotten } from "./kept-records.ts";
 import { commonPrefix, groupsOf, SETTING_BYTES } from "./large-values.ts";
-import { LeftOut } from "./later-values.ts";
+import { OmittedValue } from "./later-values.ts";
 import { segmentBytes, type SegmentContent } from "./segment.ts";
 
 /** A file keeps one bare row for so many bytes of a segment. They then take about a tenth of it. */
@@ -37,7 +37,7 @@ export async function withoutBareRows(
   for (const [at, head] of keys.entries()) {
     const { before, after } = readEntry(head, bodies, { views: true });
     const entry = (before ?? after) as KVEntry;
-    if (isForgotten(entry) || entry.Value instanceof LeftOut) bare.add(head);
+    if (isForgotten(entry) || entry.Value instanceof OmittedValue) bare.add(head);
     else if (isSetting(entry)) settings.add(head);
     if ((at + 1) % SLICE_ROWS === 0) await pause(host);
   }

@@ -8,7 +8,7 @@ import type { JournalEntry, JournalView, KeptChange } from "./rows.ts";
 export const OWN_VALUE_BYTES_MAX = 4096;
 
 /** Stands for such a value. */
-export class LeftOut {
+export class OmittedValue {
   readonly length: number;
 
   constructor(length: number) {
@@ -19,14 +19,14 @@ export class LeftOut {
 /** The size of the new value that a row leaves out, or 0. */
 export function leftOutBytes({ after }: KeptChange): number {
   const value = (after as { Value?: unknown } | null)?.Value;
-  return value instanceof LeftOut ? value.length : 0;
+  return value instanceof OmittedValue ? value.length : 0;
 }
 
 /** A change to a key, without its new value if that is large. */
 export function withoutLaterValue(change: KeptChange): KeptChange {
   const after = change.after as KVEntry | null;
   if (after === null || after.Value.length <= OWN_VALUE_BYTES_MAX) return change;
-  return { ...change, after: { ...after, Value: new LeftOut(after.Value.length) } };
+  return { ...change, after: { ...after, Value: new OmittedValue(after.Value.length) } };
 }
 
 /**

@@ -5,7 +5,7 @@ import { type KeySpan, NarrowedMap } from "../../../state/storage/narrowed-map.t
 import { fold, prefixEnd } from "../../../state/row-key.ts";
 import { PAST_TABLES } from "../../../state/noteworthy-changes.ts";
 import { keysOf, type OrderedMapSnapshot } from "../../../state/storage/ordered-map.ts";
-import type { Read } from "../../../state/reads/results.ts";
+import type { StoreRead } from "../../../state/reads/results.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -75,7 +75,7 @@ export class PastStore extends StateStore {
     return this.#beneath !== null;
   }
 
-  override kvPrefixSnapshot(prefix: string): Read<Keys> {
+  override kvPrefixSnapshot(prefix: string): StoreRead<Keys> {
     const read = super.kvPrefixSnapshot(prefix);
     return this.#beneath === null ? read : { ...read, value: overlaid(read.value, this.#beneath) };
   }

@@ -1,12 +1,12 @@
 // A segment holds the journal's rows between two states of the store. This is its form in memory and as a file.
-import { Decoder, encode } from "../../../codec/value.ts";
+import { ValueDecoder, encode } from "../../../codec/value.ts";
 import type { Compression } from "../../../platform.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import { memoryShare } from "../../../util/memory-budget.ts";
 import { joined, type Pieces } from "../../../util/pieces.ts";
 import { concat, lengthOf } from "../../../util/bytes.ts";
 import { crc32c } from "../../../util/crc32c.ts";
-import type { Block } from "./block.ts";
+import type { JournalBlock } from "./block.ts";
 import type { JournalHost } from "./host.ts";
 import { inRange, type JournalHead, type JournalPoint, type Thinned } from "./rows.ts";
 
@@ -42,7 +42,7 @@ export type Skipped = [prefix: string, index: number];
 /** What a segment holds. */
 export interface SegmentContent {
   /** Newest first. A file has one block. */
-  readonly blocks: readonly Block[];
+  readonly blocks: readonly JournalBlock[];
   readonly isCompressed: boolean;
   readonly skipped: readonly Skipped[];
   readonly forgets: readonly Forgetting[];
@@ -56,7 +56,7 @@ export interface Outline {
   /** The file's content without the bodies. */
   readonly content: SegmentContent;
   /** All its rows, without their large values. */
-  readonly light: Block;
+  readonly light: JournalBlock;
 }
 
 /** The rows with an index above `from` and up to `to`. Its content may have other rows too, which readers ignore. */
@@ -156,7 +156,7 @@ function compressed(pieces: readonly Uint8Array[], compression: Compression): Pr
 export function decodeSegment(file: Uint8Array, compression: Compression | undefined): SegmentContent | null {
   const value = file.subarray(CHECKSUM_BYTES);
   if (value.length === 0 || new DataView(file.buffer, file.byteOffset).getUint32(0) !== crc32c(value)) return null;
-  const { format, sizes, ...header } = new Decoder(value).read() as Omit<SegmentContent, "blocks"> & {
+  const { format, sizes, ...header } = new ValueDecoder(value).read() as Omit<SegmentContent, "blocks"> & {
     format: number;
     sizes: [heads: number, bodies: number];
   };

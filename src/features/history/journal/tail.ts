@@ -6,7 +6,7 @@ import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { RowChange } from "../../../state/table-descriptor.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { joined } from "../../../util/pieces.ts";
-import { type Block, BlockWriter } from "./block.ts";
+import { type JournalBlock, BlockWriter } from "./block.ts";
 import { forgetEvent, keptChange, withoutValues } from "./kept-records.ts";
 import { withoutLaterValue } from "./later-values.ts";
 import type { KeptChange } from "./rows.ts";
@@ -51,7 +51,7 @@ export class JournalTail {
   readonly #storesOnce: () => boolean;
   readonly #table: StoredTable | undefined;
   readonly #writer = new BlockWriter();
-  #blocks: { lastIndex: number; block: Block }[] = [];
+  #blocks: { lastIndex: number; block: JournalBlock }[] = [];
   /** On table storage, `#blocks` has no gap from this index to its end. */
   #loadedAfter = Infinity;
 
@@ -137,7 +137,7 @@ export class JournalTail {
   #load(table: StoredTable, after: number): void {
     if (after < this.#loadedAfter) this.#forgetLoaded(after);
     for (const [key, bytes] of table.rows(keyOf(this.#blocks.at(-1)?.lastIndex ?? this.#loadedAfter), null, true))
-      this.#blocks.push({ lastIndex: Number(key), block: decode(bytes, { views: true }) as Block });
+      this.#blocks.push({ lastIndex: Number(key), block: decode(bytes, { views: true }) as JournalBlock });
   }
 
   #forgetLoaded(after = Infinity): void {

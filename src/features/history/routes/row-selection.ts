@@ -6,13 +6,13 @@ import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { AnyRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { JournalRow } from "../../../types/journal.ts";
-import type { RowKind } from "../endpoints/journal-rows.ts";
+import type { JournalRowKind } from "../endpoints/journal-rows.ts";
 
 const LIMIT_MAX = 10_000;
 const HISTORY = "/v1/history/";
 
 /** Where the API shows each kind, for `block_endpoints`. */
-const AREAS: Readonly<Record<RowKind, string>> = {
+const AREAS: Readonly<Record<JournalRowKind, string>> = {
   kv: "/v1/kv/",
   node: "/v1/catalog/node",
   service: "/v1/catalog/service",
@@ -35,10 +35,10 @@ export function limitOf({ query }: Context, fallback: number): number {
 }
 
 /** Parses `kind`. An empty list means the usual kinds. @throws OperationalError */
-export function kindsOf({ query }: Context): RowKind[] {
+export function kindsOf({ query }: Context): JournalRowKind[] {
   const known = Object.keys(AREAS);
   const kinds = query.all("kind");
-  if (kinds.every((kind) => known.includes(kind))) return kinds as RowKind[];
+  if (kinds.every((kind) => known.includes(kind))) return kinds as JournalRowKind[];
   throw new OperationalError("invalid-request", `Invalid kind: use one of ${known.join(", ")}`);
 }
 

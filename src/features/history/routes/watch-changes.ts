@@ -1,5 +1,11 @@
 // /v1/watch/changes: the journal as a stream. Its state is the most recent rows, and each change adds more.
-import { type FeedState, type FeedStep, type Followed, type FeedPosition, putRow } from "../../../http/watch/feed.ts";
+import {
+  type WatchFeedState,
+  type FeedStep,
+  type WatchedData,
+  type FeedPosition,
+  putRow,
+} from "../../../http/watch/feed.ts";
 import type { Context } from "../../../http/handler-context.ts";
 import { continues, ensureHistoryId, Querier } from "../../../http/watch/querier.ts";
 import { batches, textsOf, worked } from "../../../http/watch/rows.ts";
@@ -19,7 +25,7 @@ const ROWS_PER_SPENT_PAGE = 400;
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
 /** The journal, as one request follows it. */
-export class FollowedJournal implements Followed {
+export class FollowedJournal implements WatchedData {
   readonly #context: Context;
   readonly #querier: Querier;
   readonly #isWanted: (row: JournalRow) => boolean;
@@ -39,7 +45,7 @@ export class FollowedJournal implements Followed {
     return this.#querier.lastContactMs;
   }
 
-  async state(signal: AbortSignal): Promise<FeedState> {
+  async state(signal: AbortSignal): Promise<WatchFeedState> {
     const fold = this.#folds;
     let answer = await this.#page(0, NEWEST, 0, signal, fold);
     if (answer.shared.read.value.identity === "" && (await ensureHistoryId(this.#context)))

@@ -1,11 +1,11 @@
 // The feature's routes below /v1/watch.
 import { checkRows, followList } from "../../../http/watch/sources.ts";
-import { type Watch, WATCH_PARAMS } from "../../../http/watch/routes.ts";
+import { type WatchRoute, WATCH_PARAMS } from "../../../http/watch/routes.ts";
 import { journalSince } from "../endpoints/journal-stream.ts";
 import { FollowedJournal } from "./watch-changes.ts";
 
 /** The watches that need the journal. */
-export const historyWatches: readonly Watch[] = [
+export const historyWatches: readonly WatchRoute[] = [
   {
     path: "/v1/watch/health/since",
     params: WATCH_PARAMS,

@@ -6,7 +6,7 @@ import { concat, text } from "../../../util/bytes.ts";
 import { readUpTo } from "../../../util/chunks.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
 import { statusWithCause } from "../../../util/unsent-status.ts";
-import { isHttpUrl, type Remote } from "../config-and-algorithms.ts";
+import { isHttpUrl, type RemoteAddress } from "../config-and-algorithms.ts";
 import type { LoginHost } from "./verifier.ts";
 
 const TIMEOUT_MS = 5000;
@@ -15,13 +15,13 @@ const REDIRECTS_MAX = 9;
 const BODY_BYTES_MAX = 1024 * 1024;
 
 /** A GET, or a POST if it has a body. */
-export interface JsonRequest extends Remote {
+export interface JsonRequest extends RemoteAddress {
   readonly bearer?: string;
   readonly body?: object;
 }
 
 /** Refuses a CA certificate that this runtime would have to ignore. @throws OperationalError `refused` */
-export function requireCaSupport({ platform }: LoginHost, { caCert }: Remote): void {
+export function requireCaSupport({ platform }: LoginHost, { caCert }: RemoteAddress): void {
   if (caCert === "" || platform.http?.takesCaCert === true) return;
   throw refused(
     "this runtime cannot use the auth method's CA certificate. " +

@@ -2,7 +2,7 @@
 // Discovery 1.0.
 import { createLocalJWKSet, errors, importSPKI, importX509, type JSONWebKeySet } from "jose";
 import { refused } from "../../../types/error.ts";
-import { isHttpUrl, type Remote } from "../config-and-algorithms.ts";
+import { isHttpUrl, type RemoteAddress } from "../config-and-algorithms.ts";
 import { dropsTls, requestJson, requireCaSupport } from "./remote-json.ts";
 import { type LoginHost, valueAt } from "./verifier.ts";
 
@@ -64,7 +64,7 @@ export class StaticKeys implements SigningKeys {
 export class RemoteKeys implements SigningKeys {
   announced: readonly unknown[] = [];
   readonly #host: LoginHost;
-  readonly #remote: Remote;
+  readonly #remote: RemoteAddress;
   readonly #usesDiscovery: boolean;
   #select: ReturnType<typeof createLocalJWKSet> | null = null;
   #fetchedAt = -Infinity;
@@ -72,7 +72,7 @@ export class RemoteKeys implements SigningKeys {
   #fetching: Promise<void> | null = null;
   #nextFetchAt = -Infinity;
 
-  constructor(host: LoginHost, remote: Remote, usesDiscovery: boolean) {
+  constructor(host: LoginHost, remote: RemoteAddress, usesDiscovery: boolean) {
     this.#host = host;
     this.#remote = remote;
     this.#usesDiscovery = usesDiscovery;

@@ -13,11 +13,11 @@ export interface MeshSettings {
   readonly defaultAllow: boolean;
   /** True if `default_intention_policy` says so. */
   readonly isExplicit: boolean;
-  readonly federation: Federation;
+  readonly federation: FederatedDatacenter;
 }
 
 /** A datacenter among the others. */
-export interface Federation {
+export interface FederatedDatacenter {
   readonly datacenter: string;
   readonly primaryDatacenter: string;
   /** All that it knows, with itself, in lower case and sorted. */
@@ -25,7 +25,7 @@ export interface Federation {
 }
 
 /** A server's datacenter. */
-export function federationOf(agent: Agent): Federation {
+export function federationOf(agent: Agent): FederatedDatacenter {
   const { datacenter } = agent;
   const primaryDatacenter = agent.server.federation.primary.Datacenter || datacenter;
   // After a restart, it takes a moment to find the others again. A member of the WAN pool is named "node.datacenter".

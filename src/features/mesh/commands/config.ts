@@ -1,5 +1,5 @@
 // `config`: configuration entries, read from HCL or JSON.
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt, errorText, failed } from "../../../cli/error-text.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { readText } from "../../../cli/text-input.ts";
@@ -17,7 +17,7 @@ const casFlags: readonly FlagSpec[] = [
 const kindFlag: FlagSpec = { name: "kind", type: "string", usage: "Kind of the entry, such as service-defaults." };
 const nameFlag: FlagSpec = { name: "name", type: "string", usage: "Name of the entry." };
 
-const write: Command = {
+const write: CliCommand = {
   name: "config write",
   synopsis: "Writes a configuration entry",
   operands: "[options] FILE",
@@ -57,7 +57,7 @@ async function warnOfUnobeyed(call: Invocation, given: RawObject): Promise<void>
   for (const { message } of unobeyedInEntry(entry)) call.warn(`Warning: ${printableLine(message)}`);
 }
 
-const read: Command = {
+const read: CliCommand = {
   name: "config read",
   past: true,
   synopsis: "Prints a configuration entry as JSON",
@@ -76,7 +76,7 @@ const read: Command = {
   },
 };
 
-const list: Command = {
+const list: CliCommand = {
   name: "config list",
   past: true,
   synopsis: "Lists the configuration entries of a kind",
@@ -99,7 +99,7 @@ const list: Command = {
   },
 };
 
-const remove: Command = {
+const remove: CliCommand = {
   name: "config delete",
   synopsis: "Deletes a configuration entry",
   help: `Deletes the entry with the given kind and name, or the one that a file describes.
@@ -168,7 +168,7 @@ function entryName(entry: RawObject): { kind: string; name: string } {
 }
 
 /** The subcommands of `config`. */
-export const configEntries: readonly Command[] = [
+export const configEntries: readonly CliCommand[] = [
   { name: "config", synopsis: "Reads and writes configuration entries" },
   write,
   read,

@@ -1,7 +1,7 @@
 // `connect envoy`: starts Envoy as a service's sidecar, or prints the file that it would start with.
 // https://developer.hashicorp.com/consul/commands/connect/envoy
 import { childEnv } from "../../../cli/child-process.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt, errorText, failed } from "../../../cli/error-text.ts";
 import type { AgentService } from "../../../client/types.ts";
 import type { FlagSpec, FlagType } from "../../../config/flag-parser.ts";
@@ -29,7 +29,7 @@ const HOT_RESTART =
   /^--(?:disable-hot-restart|restart-epoch|hot-restart-version|drain-time-s|parent-shutdown-time-s)\b/;
 
 /** The command. */
-export const connectEnvoy: Command = {
+export const connectEnvoy: CliCommand = {
   name: "connect envoy",
   synopsis: "Runs Envoy as the sidecar of a service",
   operands: "[options] [-- ENVOY-OPTIONS...]",

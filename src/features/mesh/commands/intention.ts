@@ -1,6 +1,6 @@
 // `intention`: which services may connect to each other.
 // https://developer.hashicorp.com/consul/commands/intention
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText, failed } from "../../../cli/error-text.ts";
 import { columns } from "../../../cli/table.ts";
 import { parseJsonText, readText } from "../../../cli/text-input.ts";
@@ -19,7 +19,7 @@ function pairOf({ args: [source, destination, extra] }: Invocation): IntentionPa
 const namedBy = (call: Invocation): string | IntentionPair =>
   call.args.length < 2 ? call.operand("ID") : pairOf(call);
 
-const create: Command = {
+const create: CliCommand = {
   name: "intention create",
   synopsis: "Creates intentions",
   operands: "[options] SRC DST ...",
@@ -82,7 +82,7 @@ async function draftsOf(call: Invocation): Promise<IntentionInput[]> {
 
 const bareName = (name: string): string => name.replace(/^(?:default\/){1,2}/, "");
 
-const get: Command = {
+const get: CliCommand = {
   name: "intention get",
   past: true,
   synopsis: "Shows an intention",
@@ -107,7 +107,7 @@ const get: Command = {
   },
 };
 
-const remove: Command = {
+const remove: CliCommand = {
   name: "intention delete",
   synopsis: "Deletes an intention",
   operands: "[options] SRC|ID [DST]",
@@ -121,7 +121,7 @@ const remove: Command = {
   },
 };
 
-const list: Command = {
+const list: CliCommand = {
   name: "intention list",
   past: true,
   synopsis: "Lists intentions",
@@ -146,7 +146,7 @@ const list: Command = {
   },
 };
 
-const match: Command = {
+const match: CliCommand = {
   name: "intention match",
   past: true,
   synopsis: "Lists the intentions that apply to a service",
@@ -168,7 +168,7 @@ const match: Command = {
   },
 };
 
-const check: Command = {
+const check: CliCommand = {
   name: "intention check",
   past: true,
   synopsis: "Tells whether a connection is allowed",
@@ -191,7 +191,7 @@ const check: Command = {
 };
 
 /** The `intention` group and its commands. */
-export const intentions: readonly Command[] = [
+export const intentions: readonly CliCommand[] = [
   { name: "intention", synopsis: "Controls which services may connect to each other" },
   check,
   create,

@@ -1,6 +1,6 @@
 // `services export` and `services exported-services`: edit and show the `exported-services` config entry.
 // https://developer.hashicorp.com/consul/commands/services/export
-import { CliError, type Command, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, UsageError } from "../../../cli/command.ts";
 import { columns } from "../../../cli/table.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { quote } from "../../../util/quote.ts";
@@ -13,7 +13,7 @@ interface Export {
   Consumers?: { Peer?: string }[];
 }
 
-const exportService: Command = {
+const exportService: CliCommand = {
   name: "services export",
   synopsis: "Adds a service to the exported-services entry",
   help: `Records that peers may use a service. Proconsul has no cluster peering, so it
@@ -56,7 +56,7 @@ function withExport(exports: Export[], Name: string, peers: string[]): Export[] 
   return at < 0 ? [...exports, changed] : exports.with(at, changed);
 }
 
-const listExported: Command = {
+const listExported: CliCommand = {
   name: "services exported-services",
   past: true,
   synopsis: "Lists the exported services",
@@ -83,4 +83,4 @@ const listExported: Command = {
 };
 
 /** The commands about exported services. */
-export const serviceExports: readonly Command[] = [exportService, listExported];
+export const serviceExports: readonly CliCommand[] = [exportService, listExported];

@@ -1,6 +1,6 @@
 // `xds bootstrap`: the configuration with which a gRPC program or a person's own Envoy finds the agent.
 // https://github.com/grpc/proposal/blob/master/A27-xds-global-load-balancing.md#xdsclient-and-bootstrap-file
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { joinHostPort, parseIp } from "../../../util/ip-address.ts";
 import { type AgentPlace, findGrpc, grpcFlags, httpPlace } from "./grpc-address.ts";
 import { checkToken } from "./token-check.ts";
@@ -11,7 +11,7 @@ const HTTP_OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 const SYSTEM_CAS = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
 
 /** The command. */
-export const xdsBootstrap: Command = {
+export const xdsBootstrap: CliCommand = {
   name: "xds bootstrap",
   synopsis: "Prints the configuration that connects a gRPC program or an Envoy to the agent",
   operands: "[options] [SERVICE...]",

@@ -1,6 +1,6 @@
 // `xds status` and `xds show`: what Envoy and gRPC clients were sent, and what they made of it. Not in Consul.
 import { count, duration } from "../../../causes/words.ts";
-import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
@@ -49,7 +49,7 @@ function printService(call: Invocation, { Agents, Asked, NotAsked }: XdsServiceS
   if (NotAsked > 0) call.warn(`${count(NotAsked, "agent was", "agents were")} not asked. Ask for one with -node.`);
 }
 
-const status: Command = {
+const status: CliCommand = {
   name: "xds status",
   synopsis: "Lists the xDS clients, and what they have accepted or rejected",
   help: `Lists this agent's sidecars and gRPC clients, then their rejections and the rules
@@ -78,7 +78,7 @@ client has rejected something, or denies traffic because of a problem.`,
   },
 };
 
-const show: Command = {
+const show: CliCommand = {
   name: "xds show",
   synopsis: "Prints the resources that an xDS client was sent",
   operands: "[options] ID",
@@ -105,7 +105,7 @@ keys are left out. It needs agent:write.`,
 };
 
 /** The group and its commands. */
-export const xdsCommands: readonly Command[] = [
+export const xdsCommands: readonly CliCommand[] = [
   { name: "xds", synopsis: "Connects gRPC programs and Envoy, and shows what they were sent" },
   xdsBootstrap,
   show,

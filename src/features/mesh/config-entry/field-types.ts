@@ -13,9 +13,14 @@ import { gather, mapInSteps } from "../../../util/resumable.ts";
 import { userMap } from "../../../util/user-map.ts";
 
 /** The type of a field. */
-export interface Field {
+export interface EntryField {
   /** The name of a Go type, or what the field is made of. The OpenAPI document derives schemas from this. */
-  readonly type: string | { list: Field } | { map: Field } | { fields: Fields } | { words: readonly string[] };
+  readonly type:
+    | string
+    | { list: EntryField }
+    | { map: EntryField }
+    | { fields: NamedEntryFields }
+    | { words: readonly string[] };
   /**
    * Returns the stored form of a value. `path` is dotted. Unknown keys below it are added to `unknown`.
    * @throws Error naming the path if the value has the wrong type.
@@ -34,7 +39,7 @@ export interface Field {
 }
 
 /** An object's fields under Consul's names, in output order. */
-export type Fields = Readonly<Record<string, Field>>;
+export type NamedEntryFields = Readonly<Record<string, EntryField>>;
 
 /** A check that accepts every value. */
 const anything = (): void => {};
@@ -48,7 +53,7 @@ function scalar<T extends string | number | bigint | boolean>(
   zero: T,
   expected: string,
   convert: (value: string | number | bigint | boolean) => T | null,
-): Field {
+): EntryField {
   return {
     type: expected,
     read(value, path) {
@@ -75,20 +80,20 @@ const soleItem = (value: unknown): unknown =>
   Array.isArray(value) && value.length === 1 ? (value[0] as unknown) : value;
 
 /** Any string. */
-export const text: Field = scalar("", "string", (value) =>
+export const text: EntryField = scalar("", "string", (value) =>
   typeof value === "boolean" ? (value ? "1" : "0") : String(value),
 );
 
 /** A string, converted to lower case. */
-export const lowerText: Field = scalar("", "string", (value) => String(value).toLowerCase());
+export const lowerText: EntryField = scalar("", "string", (value) => String(value).toLowerCase());
 
 /** True or false. */
-export const flag: Field = scalar(false, "bool", (value) => {
+export const flag: EntryField = scalar(false, "bool", (value) => {
   if (typeof value === "string") return value === "" ? false : parseBool(value);
   return Boolean(value);
 });
 
-function integer(min: number, max: number, expected: string): Field {
+function integer(min: number, max: number, expected: string): EntryField {
   return scalar(0, expected, (value) => {
     const number =
       typeof value === "string" && !/^[+-]?\d*$/.test(value.trim()) ? Number.NaN : Math.trunc(Number(value));
@@ -96,12 +101,12 @@ function integer(min: number, max: number, expected: string): Field {
   });
 }
 /** An integer. */
-export const whole: Field = integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "int");
+export const whole: EntryField = integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "int");
 /** An unsigned 32-bit integer. */
-export const count: Field = integer(0, 2 ** 32 - 1, "uint32");
+export const count: EntryField = integer(0, 2 ** 32 - 1, "uint32");
 
 /** A floating-point number. */
-export const decimal: Field = scalar(0, "float32", (value) => {
+export const decimal: EntryField = scalar(0, "float32", (value) => {
   const number = Number(value);
   return Number.isFinite(number) ? number : null;
 });
@@ -122,14 +127,14 @@ const shownDuration = (ns: number | null): string | null => (ns === null ? null 
 const negativeDuration = (shownAs: string, path: string): string => `Bad ${path} '${shownAs}', must be >= 0`;
 
 /** A duration that is shown as nanoseconds. */
-export const duration: Field = {
+export const duration: EntryField = {
   ...scalar(0, "time.Duration", nanoseconds),
   check(value, path, faults) {
     if ((value as number) < 0) faults.push(negativeDuration(formatDuration(value as number), path));
   },
 };
 /** A duration that is shown as a string such as "5s". */
-export const durationText: Field = {
+export const durationText: EntryField = {
   ...scalar("", "time.Duration", (value) => shownDuration(nanoseconds(value))),
   check(value, path, faults) {
     if ((value as string).startsWith("-")) faults.push(negativeDuration(value as string, path));
@@ -137,7 +142,7 @@ export const durationText: Field = {
 };
 
 /** Arbitrary user data, copied into objects without a prototype. */
-export const opaque: Field = {
+export const opaque: EntryField = {
   type: "any",
   read: (value) => (isAbsent(value) ? null : plain(value)),
   zero: () => null,
@@ -148,7 +153,7 @@ export const opaque: Field = {
 };
 
 /** Like `opaque`, but the value must be a map. */
-export const opaqueMap: Field = {
+export const opaqueMap: EntryField = {
   ...opaque,
   type: { map: opaque },
   read(value, path) {
@@ -167,7 +172,7 @@ function plain(value: unknown): unknown {
 }
 
 /** Reads the items of a list or a map into `empty`, perhaps in several steps. */
-function readItems<R extends object>(item: Field, given: object, empty: R, path: string, unknown: string[]): R {
+function readItems<R extends object>(item: EntryField, given: object, empty: R, path: string, unknown: string[]): R {
   const keys: (string | number)[] = Array.isArray(given) ? [...given.keys()] : Object.keys(given);
   const all = gather(keys, { items: empty, unknown: [] as string[] }, (read, key) => {
     // A step can end inside the item, which then begins again.
@@ -184,13 +189,13 @@ function readItems<R extends object>(item: Field, given: object, empty: R, path:
 }
 
 /** Includes the field even when it is zero. */
-export const shown = (field: Field): Field => ({ ...field, shown: true });
+export const shown = (field: EntryField): EntryField => ({ ...field, shown: true });
 
 /** Adds alternative names to a field. */
-export const alias = (field: Field, ...aliases: readonly string[]): Field => ({ ...field, aliases });
+export const alias = (field: EntryField, ...aliases: readonly string[]): EntryField => ({ ...field, aliases });
 
 /** Like a Go pointer: null when absent, so an explicit zero value is preserved. */
-export const pointer = (field: Field): Field => ({
+export const pointer = (field: EntryField): EntryField => ({
   ...field,
   read: (value, path, unknown) => (isAbsent(value) ? null : field.read(value, path, unknown)),
   zero: () => null,
@@ -199,7 +204,7 @@ export const pointer = (field: Field): Field => ({
 });
 
 /** A list. A single value is read as a one-item list. */
-export const list = (item: Field): Field => ({
+export const list = (item: EntryField): EntryField => ({
   type: { list: item },
   read(value, path, unknown) {
     if (isAbsent(value)) return null;
@@ -215,10 +220,10 @@ export const list = (item: Field): Field => ({
 });
 
 /** A list of strings. */
-export const texts: Field = list(text);
+export const texts: EntryField = list(text);
 
 /** A map with user-defined keys. */
-export const map = (item: Field): Field => ({
+export const map = (item: EntryField): EntryField => ({
   type: { map: item },
   read(value, path, unknown) {
     if (isAbsent(value)) return null;
@@ -236,7 +241,7 @@ export const map = (item: Field): Field => ({
 });
 
 /** An object that is always present, but may be empty. */
-export function struct(fields: Fields): Field {
+export function struct(fields: NamedEntryFields): EntryField {
   const names = namesOf(fields);
   return {
     type: { fields },
@@ -254,9 +259,9 @@ export function struct(fields: Fields): Field {
 }
 
 /** An object that may be absent. */
-export const optional = (fields: Fields): Field => ({ ...pointer(struct(fields)), shown: false });
+export const optional = (fields: NamedEntryFields): EntryField => ({ ...pointer(struct(fields)), shown: false });
 
-function namesOf(fields: Fields): ReadonlyMap<string, string> {
+function namesOf(fields: NamedEntryFields): ReadonlyMap<string, string> {
   const names = new Map<string, string>();
   for (const [name, field] of Object.entries(fields))
     for (const each of [name, ...field.aliases]) names.set(foldSnake(each), name);
@@ -264,7 +269,9 @@ function namesOf(fields: Fields): ReadonlyMap<string, string> {
 }
 
 /** Returns a decoder for a whole entry. It adds unrecognised keys to `unknown`. */
-export function fieldReader(fields: Fields): (object: Record<string, unknown>, unknown: string[]) => UserMap<unknown> {
+export function fieldReader(
+  fields: NamedEntryFields,
+): (object: Record<string, unknown>, unknown: string[]) => UserMap<unknown> {
   const names = namesOf(fields);
   return (object, unknown) => readFields(fields, names, object, "", unknown);
 }
@@ -273,7 +280,7 @@ export function fieldReader(fields: Fields): (object: Record<string, unknown>, u
 const ENTERPRISE = /^(?:namespace|partition|samenessgroup)$/;
 
 function readFields(
-  fields: Fields,
+  fields: NamedEntryFields,
   names: ReadonlyMap<string, string>,
   object: Record<string, unknown>,
   path: string,
@@ -295,16 +302,16 @@ function readFields(
 }
 
 /** Validates the fields of a decoded object and adds any problems to `faults`. */
-export function checkFields(fields: Fields, object: UserMap<unknown>, path: string, faults: string[]): void {
+export function checkFields(fields: NamedEntryFields, object: UserMap<unknown>, path: string, faults: string[]): void {
   for (const [name, field] of entriesOf(fields))
     if (field.check !== anything)
       field.check(Object.hasOwn(object, name) ? object[name] : field.zero(), within(path, name), faults);
 }
 
-const entries = new WeakMap<Fields, [string, Field][]>();
+const entries = new WeakMap<NamedEntryFields, [string, EntryField][]>();
 
 /** Listing the fields again for each of thousands of items would cost more than reading them. */
-function entriesOf(fields: Fields): [string, Field][] {
+function entriesOf(fields: NamedEntryFields): [string, EntryField][] {
   let found = entries.get(fields);
   if (found === undefined) entries.set(fields, (found = Object.entries(fields)));
   return found;

@@ -3,7 +3,7 @@ import {
   alias,
   count,
   duration,
-  type Fields,
+  type NamedEntryFields,
   flag,
   list,
   lowerText,
@@ -24,7 +24,7 @@ const sds = optional({ ClusterName: text, CertResource: text });
 
 const serviceTls = optional({ SDS: sds });
 
-const tls: Fields = {
+const tls: NamedEntryFields = {
   Enabled: shown(flag),
   SDS: sds,
   TLSMinVersion: tlsVersion,
@@ -32,15 +32,15 @@ const tls: Fields = {
   CipherSuites: texts,
 };
 
-const reference: Fields = { Kind: shown(text), Name: shown(text), SectionName: shown(text) };
+const reference: NamedEntryFields = { Kind: shown(text), Name: shown(text), SectionName: shown(text) };
 
 /** Always empty. In Consul the gateway controller writes it, and Proconsul has no such controller. */
 const status = struct({ Conditions: shown({ ...opaque, read: () => null }) });
 
-const limits: Fields = { MaxConnections: count, MaxPendingRequests: count, MaxConcurrentRequests: count };
+const limits: NamedEntryFields = { MaxConnections: count, MaxPendingRequests: count, MaxConcurrentRequests: count };
 
 /** `ingress-gateway`: exposes mesh services to outside traffic. */
-export const ingressGateway: Fields = {
+export const ingressGateway: NamedEntryFields = {
   ...named,
   TLS: struct(tls),
   Listeners: shown(
@@ -76,7 +76,7 @@ export const ingressGateway: Fields = {
 };
 
 /** `terminating-gateway`: connects the mesh to external services. */
-export const terminatingGateway: Fields = {
+export const terminatingGateway: NamedEntryFields = {
   ...named,
   Services: shown(
     list(struct({ Name: text, CAFile: text, CertFile: text, KeyFile: text, SNI: text, DisableAutoHostRewrite: flag })),
@@ -87,7 +87,7 @@ export const terminatingGateway: Fields = {
 const policy = optional({ JWT: optional(jwt) });
 
 /** `api-gateway`: the listeners that routes are bound to. */
-export const apiGateway: Fields = {
+export const apiGateway: NamedEntryFields = {
   ...named,
   TLS: struct(tls),
   Listeners: shown(
@@ -141,7 +141,7 @@ const headerMatch = oneOf(text, "exact", "prefix", "suffix", "present", "regex")
 const queryMatch = oneOf(text, "exact", "present", "regex");
 
 /** `http-route`: routes an API gateway's requests to services. */
-export const httpRoute: Fields = {
+export const httpRoute: NamedEntryFields = {
   ...named,
   Parents: shown(list(struct(reference))),
   Rules: shown(
@@ -182,7 +182,7 @@ export const httpRoute: Fields = {
 };
 
 /** `tcp-route`: connects an API gateway's listener to a service. */
-export const tcpRoute: Fields = {
+export const tcpRoute: NamedEntryFields = {
   ...named,
   Parents: shown(list(struct(reference))),
   Services: shown(list(struct({ Name: shown(text), TLS: serviceTls, Limits: upstreamLimits }))),
@@ -191,4 +191,4 @@ export const tcpRoute: Fields = {
 };
 
 /** `inline-certificate` and `file-system-certificate`: a certificate that an API gateway presents. */
-export const certificate: Fields = { ...named, Certificate: shown(text), PrivateKey: shown(text), ...meta };
+export const certificate: NamedEntryFields = { ...named, Certificate: shown(text), PrivateKey: shown(text), ...meta };

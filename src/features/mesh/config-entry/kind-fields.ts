@@ -1,13 +1,13 @@
 // The fields of each kind of configuration entry:
 // https://developer.hashicorp.com/consul/docs/reference/config-entry, a page for each kind.
 import type { ConfigEntryKind } from "../../../types/config-entry-kinds.ts";
-import { type Fields, list, opaque, shown } from "./field-types.ts";
+import { type NamedEntryFields, list, opaque, shown } from "./field-types.ts";
 import * as gateways from "./gateway-fields.ts";
 import * as services from "./service-fields.ts";
 import { meta, named } from "./shared-fields.ts";
 
 /** The fields of each kind. */
-export const configEntryFields: Readonly<Record<ConfigEntryKind, Fields>> = {
+export const configEntryFields: Readonly<Record<ConfigEntryKind, NamedEntryFields>> = {
   "service-defaults": services.serviceDefaults,
   "proxy-defaults": services.proxyDefaults,
   "service-router": services.serviceRouter,

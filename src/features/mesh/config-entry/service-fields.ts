@@ -5,7 +5,7 @@ import {
   decimal,
   duration,
   durationText,
-  type Fields,
+  type NamedEntryFields,
   flag,
   list,
   lowerText,
@@ -49,7 +49,7 @@ const envoyExtensions = list(
   }),
 );
 
-const upstream: Fields = {
+const upstream: NamedEntryFields = {
   Name: text,
   Peer: shown(text),
   EnvoyListenerJSON: text,
@@ -69,7 +69,7 @@ const failoverPolicy = optional({ Mode: oneOf(text, "sequential", "order-by-loca
 const mutualTlsMode = oneOf(text, "strict", "permissive");
 
 /** `service-defaults`: protocol, limits and upstreams of one service. */
-export const serviceDefaults: Fields = {
+export const serviceDefaults: NamedEntryFields = {
   ...named,
   Protocol: shown(protocol),
   Mode: text,
@@ -105,7 +105,7 @@ export const serviceDefaults: Fields = {
 };
 
 /** `proxy-defaults`: defaults for all proxies. The only entry is named `global`. */
-export const proxyDefaults: Fields = {
+export const proxyDefaults: NamedEntryFields = {
   ...named,
   Config: shown(opaqueMap),
   Mode: text,
@@ -128,9 +128,9 @@ export const proxyDefaults: Fields = {
 };
 
 /** Stored without effect, as in Consul's community edition. */
-const tenancy: Fields = { Namespace: text, Partition: text };
+const tenancy: NamedEntryFields = { Namespace: text, Partition: text };
 
-const headerMatch: Fields = {
+const headerMatch: NamedEntryFields = {
   Name: shown(text),
   Present: flag,
   Exact: text,
@@ -141,7 +141,7 @@ const headerMatch: Fields = {
 };
 
 /** `service-router`: routes a service's requests by their HTTP attributes. */
-export const serviceRouter: Fields = {
+export const serviceRouter: NamedEntryFields = {
   ...named,
   Routes: shown(
     list(
@@ -178,7 +178,7 @@ export const serviceRouter: Fields = {
 };
 
 /** `service-splitter`: splits traffic by weight. */
-export const serviceSplitter: Fields = {
+export const serviceSplitter: NamedEntryFields = {
   ...named,
   Splits: shown(
     list(
@@ -196,7 +196,7 @@ export const serviceSplitter: Fields = {
 };
 
 /** `service-resolver`: subsets of a service, redirects and failover. */
-export const serviceResolver: Fields = {
+export const serviceResolver: NamedEntryFields = {
   ...named,
   DefaultSubset: text,
   Subsets: map(struct({ Filter: text, OnlyPassing: flag })),
@@ -231,7 +231,7 @@ export const serviceResolver: Fields = {
 };
 
 /** `service-intentions`: controls access to a service. */
-export const serviceIntentions: Fields = {
+export const serviceIntentions: NamedEntryFields = {
   ...named,
   Sources: shown(
     list(
@@ -269,7 +269,7 @@ export const serviceIntentions: Fields = {
 const directionalTls = optional({ TLSMinVersion: tlsVersion, TLSMaxVersion: tlsVersion, CipherSuites: texts });
 
 /** `mesh`: mesh-wide settings. The only entry is named `mesh`. */
-export const mesh: Fields = {
+export const mesh: NamedEntryFields = {
   ...named,
   TransparentProxy: struct({ MeshDestinationsOnly: shown(flag) }),
   AllowEnablingPermissiveMutualTLS: flag,
@@ -300,7 +300,7 @@ export const mesh: Fields = {
 };
 
 /** `exported-services`: the services that peers may use. The only entry is named `default`. */
-export const exportedServices: Fields = {
+export const exportedServices: NamedEntryFields = {
   ...named,
   Services: list(
     struct({ Name: shown(text), Namespace: text, Consumers: list(struct({ Peer: alias(text, "PeerName") })) }),
@@ -309,7 +309,7 @@ export const exportedServices: Fields = {
 };
 
 /** `jwt-provider`: a token issuer, and how to verify its tokens. */
-export const jwtProvider: Fields = {
+export const jwtProvider: NamedEntryFields = {
   ...named,
   JSONWebKeySet: optional({
     Local: optional({ JWKS: text, Filename: text }),

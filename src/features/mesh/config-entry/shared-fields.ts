@@ -1,9 +1,9 @@
 // Fields shared by several kinds of configuration entries.
 import {
-  type Field,
+  type EntryField,
   count,
   duration,
-  type Fields,
+  type NamedEntryFields,
   list,
   map,
   optional,
@@ -16,15 +16,15 @@ import {
 import { natural, percentage } from "./field-rules.ts";
 
 /** The first fields of every entry. */
-export const named: Fields = { Kind: shown(text), Name: shown(text) };
+export const named: NamedEntryFields = { Kind: shown(text), Name: shown(text) };
 /** The last field of every entry. */
-export const meta: Fields = { Meta: map(text) };
+export const meta: NamedEntryFields = { Meta: map(text) };
 
 /** Changes to the headers of requests or responses. */
-export const headerModifiers: Field = optional({ Add: map(text), Set: map(text), Remove: texts });
+export const headerModifiers: EntryField = optional({ Add: map(text), Set: map(text), Remove: texts });
 
 /** Envoy's outlier detection, which temporarily ejects failing instances. */
-export const passiveHealthCheck: Field = optional({
+export const passiveHealthCheck: EntryField = optional({
   Interval: duration,
   MaxFailures: count,
   EnforcingConsecutive5xx: pointer(percentage),
@@ -36,7 +36,7 @@ export const passiveHealthCheck: Field = optional({
 });
 
 /** Limits on concurrent connections and requests to a service. */
-export const upstreamLimits: Field = optional({
+export const upstreamLimits: EntryField = optional({
   MaxConnections: pointer(natural),
   MaxPendingRequests: pointer(natural),
   MaxConcurrentRequests: pointer(natural),
@@ -44,6 +44,6 @@ export const upstreamLimits: Field = optional({
 });
 
 /** The required JWT providers and claims. */
-export const jwt: Fields = {
+export const jwt: NamedEntryFields = {
   Providers: list(struct({ Name: text, VerifyClaims: list(struct({ Path: texts, Value: text })) })),
 };

@@ -2,7 +2,7 @@
 // back must leave them out again, or the request may exceed the limit on a body.
 import { isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import { isObject } from "../../../util/is-object.ts";
-import type { Field } from "./field-types.ts";
+import type { EntryField } from "./field-types.ts";
 import { configEntryFields } from "./kind-fields.ts";
 import { textSize } from "./text-size.ts";
 
@@ -29,7 +29,7 @@ export function withoutDefaults<T extends Readonly<Record<string, unknown>>>(ent
   return shortened(own, { fields: configEntryFields[kind] }, kind) as T;
 }
 
-function shortened(value: unknown, type: Field["type"], path: string): unknown {
+function shortened(value: unknown, type: EntryField["type"], path: string): unknown {
   if (typeof type === "string" || "words" in type) return value;
   if ("list" in type) return Array.isArray(value) ? value.map((item) => shortened(item, type.list.type, path)) : value;
   if (!isObject(value)) return value;
@@ -44,5 +44,5 @@ function shortened(value: unknown, type: Field["type"], path: string): unknown {
 }
 
 /** An optional field's zero is null, so its `false` or `{}` means something. */
-const isImplied = (value: unknown, field: Field): boolean =>
+const isImplied = (value: unknown, field: EntryField): boolean =>
   isObject(value) ? Object.keys(value).length === 0 && field.zero() !== null : value === field.zero();

@@ -7,7 +7,7 @@ import {
 } from "../../../endpoint/catalog.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { type healthService, healthServiceWith } from "../../../endpoint/health.ts";
-import { joined, type Read, type ServiceInstance } from "../../../state/reads/results.ts";
+import { joined, type StoreRead, type ServiceInstance } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { storedEntryNeeds } from "../config-entry/permissions.ts";
 import {
@@ -42,10 +42,10 @@ export const proxyDefaultsGet: QueryEndpoint<ProxyNames, ProxyDefaults> = {
 /** Applies the defaults to the proxies and gateways in a read, which then also depends on the config entries. */
 function withCentralConfig<T extends Pick<ServiceInstance, "Service">>(
   state: StateStore,
-  read: Read<readonly T[]>,
-): Read<readonly T[]> {
+  read: StoreRead<readonly T[]>,
+): StoreRead<readonly T[]> {
   const budget = new MergeBudget();
-  const defaults = new Map<string | null, Read<ProxyDefaults>>();
+  const defaults = new Map<string | null, StoreRead<ProxyDefaults>>();
   const rows = read.value.map((row) => {
     const names = proxyNames(row.Service);
     if (names === null) return row;

@@ -1,7 +1,7 @@
 // Compiled chains: https://developer.hashicorp.com/consul/api-docs/discovery-chain.
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
-import { joined, type Read } from "../../../state/reads/results.ts";
+import { joined, type StoreRead } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configEntryTopic, configKindTopic } from "../../../state/tables/config.ts";
 import { finish, type Work } from "../../../util/interruptible-work.ts";
@@ -39,7 +39,7 @@ export const discoveryChain: QueryEndpoint<ChainRequest, object> = {
   key: (request) => keyOf("mesh.discovery-chain", JSON.stringify(request)),
 };
 
-function chainRead(state: StateStore, request: ChainRequest): Read<Work<Shown<object>>> {
+function chainRead(state: StateStore, request: ChainRequest): StoreRead<Work<Shown<object>>> {
   const view = state.configSnapshot();
   const ips = state.virtualIp(request.service);
   const read: string[] = [];

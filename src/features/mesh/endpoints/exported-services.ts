@@ -3,7 +3,7 @@ import { toRead } from "../../../acl/rights.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
 import { compileFilter } from "../../../filter/filter.ts";
-import { joined, type Read } from "../../../state/reads/results.ts";
+import { joined, type StoreRead } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { refused } from "../../../types/error.ts";
 import { finish, sorted, type Work } from "../../../util/interruptible-work.ts";
@@ -40,7 +40,7 @@ export const exportedServiceList: QueryEndpoint<string, Row[]> = {
   key: (filter) => keyOf("mesh.exported-services", filter),
 };
 
-function exportsRead(state: StateStore, filter: string): Read<Work<Shown<Row[]>>> {
+function exportsRead(state: StateStore, filter: string): StoreRead<Work<Shown<Row[]>>> {
   const entry = state.configEntry("exported-services", "default");
   const exports = items<Export>(entry.value ?? {}, "Services");
   const matches = compileFilter(filter, exportedServiceFields);

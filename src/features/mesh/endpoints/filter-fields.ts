@@ -1,6 +1,6 @@
 // The selectors that `?filter=` takes for the records of the mesh.
 import {
-  type Field,
+  type FilterField,
   fieldSet,
   type FieldSet,
   int,
@@ -12,7 +12,7 @@ import {
 } from "../../../filter/field-types.ts";
 import { envoyExtensions, expose, meshGateway, transparentProxy } from "../../../filter/record-fields.ts";
 
-const upstream: Field = object({
+const upstream: FilterField = object({
   Name: string,
   Peer: string,
   EnvoyListenerJSON: string,

@@ -1,6 +1,6 @@
 // Which services the gateways' configuration entries lead to. Each `*` stands for every service, so it is spelled out
 // only for those who need each link.
-import { joined, type Read } from "../../../state/reads/results.ts";
+import { joined, type StoreRead } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { refused } from "../../../types/error.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
@@ -78,8 +78,8 @@ function gatewayOf(entry: ConfigEntry): Gateway {
   return gateways.get(entry)!;
 }
 
-function entriesOf(state: StateStore, only: string | undefined): Read<ConfigEntry[]> {
-  const reads = KINDS.map((kind): Read<readonly ConfigEntry[]> => {
+function entriesOf(state: StateStore, only: string | undefined): StoreRead<ConfigEntry[]> {
+  const reads = KINDS.map((kind): StoreRead<readonly ConfigEntry[]> => {
     if (only === undefined) return state.configEntries(kind);
     const read = state.configEntry(kind, only);
     return { ...read, value: read.value?.Name === only ? [read.value] : [] };
@@ -91,7 +91,7 @@ function entriesOf(state: StateStore, only: string | undefined): Read<ConfigEntr
 }
 
 /** Expands `*` to all services except `consul`, proxies and gateways. */
-export function typicalServices(state: StateStore): Read<string[]> {
+export function typicalServices(state: StateStore): StoreRead<string[]> {
   const names = state.typicalNames();
   return { ...names, value: names.value.filter((name) => name !== "consul") };
 }
@@ -107,7 +107,7 @@ export class GatewayLinks {
     this.typical = typical;
   }
 
-  static read(state: StateStore, only?: string): Read<GatewayLinks> {
+  static read(state: StateStore, only?: string): StoreRead<GatewayLinks> {
     const entries = entriesOf(state, only);
     const all = entries.value.map(gatewayOf);
     if (all.every(({ wildcards }) => wildcards.length === 0)) return joined(new GatewayLinks(all), entries);

@@ -7,7 +7,7 @@ import type { HealthServiceArgs } from "../../../endpoint/health.ts";
 import { byDistance } from "../../../endpoint/filter-and-sort.ts";
 import { seesInstance, seesService, visibleAmong } from "../../../endpoint/acl-filter.ts";
 import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
-import { type InstanceHealth, joined, type Read } from "../../../state/reads/results.ts";
+import { type InstanceHealth, joined, type StoreRead } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { linkTerm } from "../../../state/tables/config.ts";
 import { sorted, type Work } from "../../../util/interruptible-work.ts";
@@ -80,8 +80,8 @@ const linkShape = ({ gateway, service, kind, port, protocol, hosts, tls, isFromW
 });
 
 /** The names of the ingress gateways that offer a service, by name or through `*`. */
-function ingressGateways(state: StateStore, service: string): Read<string[]> {
-  const listing = (...names: string[]): Read<string[]> => {
+function ingressGateways(state: StateStore, service: string): StoreRead<string[]> {
+  const listing = (...names: string[]): StoreRead<string[]> => {
     const read = state.configEntriesWith("ingress-gateway", ...names.map(linkTerm));
     return { ...read, value: read.value.map(({ Name }) => Name) };
   };

@@ -5,7 +5,7 @@ import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoi
 import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import { fold } from "../../../state/row-key.ts";
-import { joined, type Read } from "../../../state/reads/results.ts";
+import { joined, type StoreRead } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configEntryTopic, intentionIdTerm, sourceTerm } from "../../../state/tables/config.ts";
 import { OperationalError, refused } from "../../../types/error.ts";
@@ -75,7 +75,7 @@ const byPrecedence = (a: Intention, b: Intention): number =>
 
 const byText = (a = "", b = ""): number => (a < b ? -1 : a > b ? 1 : 0);
 
-const inOrder = (entries: Read<readonly ConfigEntry[]>, selects: Selects): Read<Intention[]> => ({
+const inOrder = (entries: StoreRead<readonly ConfigEntry[]>, selects: Selects): StoreRead<Intention[]> => ({
   ...entries,
   value: entries.value.flatMap((entry) => intentionsOf(entry, selects)).sort(byPrecedence),
 });
@@ -91,7 +91,7 @@ function* inOrderInSteps(entries: readonly ConfigEntry[], selects: Selects): Wor
   return yield* sorted(rows, byPrecedence);
 }
 
-function entriesTo(state: StateStore, destination: string): Read<readonly ConfigEntry[]> {
+function entriesTo(state: StateStore, destination: string): StoreRead<readonly ConfigEntry[]> {
   const reads = [...new Set([destination, WILDCARD])].map((name) => state.configEntry(INTENTIONS, name));
   return joined(
     reads.flatMap(({ value }) => value ?? []),
@@ -100,11 +100,14 @@ function entriesTo(state: StateStore, destination: string): Read<readonly Config
 }
 
 /** The intentions that apply to a destination, highest precedence first. */
-export const intentionsTo = (state: StateStore, destination: string, selects: Selects = anySource): Read<Intention[]> =>
-  inOrder(entriesTo(state, destination), selects);
+export const intentionsTo = (
+  state: StateStore,
+  destination: string,
+  selects: Selects = anySource,
+): StoreRead<Intention[]> => inOrder(entriesTo(state, destination), selects);
 
 /** The intentions whose destination is `*` or is spelled as one of these, highest precedence first. */
-export function intentionsToAny(state: StateStore, destinations: ReadonlySet<string>): Read<Intention[]> {
+export function intentionsToAny(state: StateStore, destinations: ReadonlySet<string>): StoreRead<Intention[]> {
   const names = [...new Set([...destinations, WILDCARD])].sort((a, b) => byText(fold(a), fold(b)));
   const entries = names.flatMap((name) => {
     const entry = state.configEntry(INTENTIONS, name).value;
@@ -114,7 +117,7 @@ export function intentionsToAny(state: StateStore, destinations: ReadonlySet<str
   return inOrder(state.alsoOn({ value: entries, index: 1, topics: [] }, topics), anySource);
 }
 
-const entriesFrom = (state: StateStore, source: string): Read<readonly ConfigEntry[]> =>
+const entriesFrom = (state: StateStore, source: string): StoreRead<readonly ConfigEntry[]> =>
   state.configEntriesWith(INTENTIONS, sourceTerm(source), sourceTerm(WILDCARD));
 
 /** The place of each local source's first intention in a list. */
@@ -151,7 +154,7 @@ export function refuseIntention(): never {
 }
 
 /** Finds an intention by its ID or by its two ends. @throws OperationalError if several have the ID. */
-export function findIntention(state: StateStore, name: string | ServicePair): Read<Intention | null> {
+export function findIntention(state: StateStore, name: string | ServicePair): StoreRead<Intention | null> {
   if (typeof name !== "string") {
     const read = state.configEntry(INTENTIONS, name.destination);
     const selects: Selects = ({ Name, Peer }) => Name === name.source && Peer === name.peer;
@@ -235,7 +238,7 @@ export const intentionMatch: QueryEndpoint<MatchArgs, Intention[][]> = {
   key: ({ by, names }) => keyOf("intention.match", by, ...names),
 };
 
-function matchRead(state: StateStore, { by, names }: MatchArgs): Read<Work<Shown<Intention[][]>>> {
+function matchRead(state: StateStore, { by, names }: MatchArgs): StoreRead<Work<Shown<Intention[][]>>> {
   const reads = names.map((name) => (by === "source" ? entriesFrom : entriesTo)(state, name));
   function* work(): Work<Shown<Intention[][]>> {
     const lists: Intention[][] = [];

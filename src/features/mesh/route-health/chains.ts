@@ -9,7 +9,7 @@ import { ownValue, type TargetPlace } from "../config-entry/chain-compiler.ts";
 import { servicesIn } from "../config-entry/chain-reach.ts";
 import { ROUTING_KINDS } from "../config-entry/chain-rules.ts";
 import { Instances, type Lack, type Subset } from "./instances.ts";
-import { type Arrival, placeKey, STEPS_MAX, TooLarge, Walk, type Way } from "./ways.ts";
+import { type WayToPlace, placeKey, STEPS_MAX, TooLarge, Walk, type Way } from "./ways.ts";
 
 /** The steps for a whole datacenter. The services that come after them are not checked. */
 const ALL_STEPS_MAX = 10 * STEPS_MAX;
@@ -20,7 +20,7 @@ const STEP_ROWS = 4;
 export const ENTRY_TOPICS: readonly string[] = [...ROUTING_KINDS, "service-defaults"].map(configKindTopic);
 
 /** What was found at one place. */
-export interface Stop extends Arrival {
+export interface Stop extends WayToPlace {
   /** Null if they are not in this catalog. */
   readonly instances: Instances | null;
   /** Null if it takes requests, or if that is not known. */
@@ -136,7 +136,7 @@ export class Chains {
     return stops;
   }
 
-  *#stopAt(arrival: Arrival, walk: Walk, read: Set<Instances>): Work<Stop> {
+  *#stopAt(arrival: WayToPlace, walk: Walk, read: Set<Instances>): Work<Stop> {
     const { place } = arrival;
     if (!this.#isHere(place)) return { ...arrival, instances: null, lack: null, filter: "" };
     let instances = this.#instances.get(fold(place.service));

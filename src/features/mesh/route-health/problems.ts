@@ -12,7 +12,7 @@ import type { Work } from "../../../util/interruptible-work.ts";
 import { type Chain, Chains, type CheckedWay, type Stop } from "./chains.ts";
 import type { Instances } from "./instances.ts";
 import { placeKey } from "./ways.ts";
-import { type Cause, ignored, type Outcome, problemOf, tooLarge, type View } from "./words.ts";
+import { type RouteCause, ignored, type RouteOutcome, problemOf, tooLarge, type TokenView } from "./words.ts";
 
 /** What to check, and the settings that decide the result. */
 export interface RouteQuestion {
@@ -60,7 +60,7 @@ export function* routeProblems(
   const isLost = ({ place }: Stop): boolean =>
     place.peer === "" && !datacenters.includes(place.datacenter.toLowerCase());
   const view = { sees, isLost };
-  const causes = new Map<string, Cause>();
+  const causes = new Map<string, RouteCause>();
   const skipped: Chain[] = [];
   for (const chain of all) {
     yield 1 + chain.read.size;
@@ -70,7 +70,7 @@ export function* routeProblems(
       continue;
     }
     const isAbsent = datacenters.length > 1 && ![...chain.read].some((each) => sees(each) && runsHere(each));
-    const outcomes = new Map<CheckedWay["stops"], Outcome | null>();
+    const outcomes = new Map<CheckedWay["stops"], RouteOutcome | null>();
     // A service without an instance is no problem in itself, and many exist only for their routes.
     const ways = chain.ways.filter(({ entry: by, stops }) => by !== "" || stops.length > 1);
     for (const { stops } of chain.ways) {
@@ -133,7 +133,7 @@ function seer(rights: Rights): (instances: Instances) => boolean {
 }
 
 /** Null if the place takes its requests. Nothing in the result depends on the health of a hidden service. */
-function outcomeOf(stops: readonly Stop[], { sees, isLost }: View, isAbsent: boolean): Outcome | null {
+function outcomeOf(stops: readonly Stop[], { sees, isLost }: TokenView, isAbsent: boolean): RouteOutcome | null {
   const { instances, lack } = stops[0]!;
   if (!isLost(stops[0]!)) {
     if (instances === null) return "elsewhere";

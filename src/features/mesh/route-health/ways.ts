@@ -14,7 +14,7 @@ const DEPTH_MAX = 100;
 export class TooLarge extends Error {}
 
 /** A place, and how requests get there. */
-export interface Arrival {
+export interface WayToPlace {
   readonly place: TargetPlace;
   /** The services whose entries were applied, or would have been. */
   readonly path: readonly string[];
@@ -23,7 +23,7 @@ export interface Arrival {
 }
 
 /** A share of one route's requests. */
-export interface Way extends Arrival {
+export interface Way extends WayToPlace {
   /** Counted from 1. The requests that match no route have 0. */
   readonly route: number;
   readonly percent: number;
@@ -61,7 +61,7 @@ export class Walk {
   }
 
   /** The places that stand in for one, in their order. */
-  *failover(place: TargetPlace): Generator<Arrival> {
+  *failover(place: TargetPlace): Generator<WayToPlace> {
     const own = placeKey(place);
     for (const reference of failoverOf(this.resolver(place.service), place.subset)) {
       const arrival = this.#resolved({ place: moved(place, reference), path: [], entry: "" });
@@ -73,7 +73,7 @@ export class Walk {
     return (this.#view("service-resolver", service) ?? {}) as ResolverEntry;
   }
 
-  *#split(from: Arrival, route: number, percent: number, isOwn = false): Generator<Way> {
+  *#split(from: WayToPlace, route: number, percent: number, isOwn = false): Generator<Way> {
     const { service, subset } = from.place;
     const splitter = subset === "" && !isOwn ? this.#view("service-splitter", service) : null;
     if (splitter === null) return yield { ...this.#resolved(from), route, percent };
@@ -89,7 +89,7 @@ export class Walk {
   }
 
   /** Follows redirects, then applies the default subset. */
-  #resolved(from: Arrival): Arrival {
+  #resolved(from: WayToPlace): WayToPlace {
     let { place, entry } = from;
     const path = [...from.path];
     while (place.peer === "") {

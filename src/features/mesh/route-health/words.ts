@@ -10,10 +10,10 @@ import type { Instances, Lack } from "./instances.ts";
  * `doubtful`: only targets that are not checked can take over.
  * `absent`: none of the services in the chain is known to run in this datacenter, and there are others.
  */
-export type Outcome = "failing" | "planned" | "failover" | "doubtful" | "elsewhere" | "hidden" | "absent";
+export type RouteOutcome = "failing" | "planned" | "failover" | "doubtful" | "elsewhere" | "hidden" | "absent";
 
 /** What one token can tell in this datacenter. */
-export interface View {
+export interface TokenView {
   /** Whether the token may read a service's instances. */
   readonly sees: (instances: Instances) => boolean;
   /** Whether a place is in a datacenter that this one does not know. */
@@ -32,8 +32,8 @@ interface Use {
 }
 
 /** A place, and the requests that are sent to it. */
-export interface Cause {
-  readonly outcome: Outcome;
+export interface RouteCause {
+  readonly outcome: RouteOutcome;
   readonly stops: readonly Stop[];
   readonly datacenter: string;
   readonly uses: Use[];
@@ -86,13 +86,13 @@ function remedyOf({ place, lack, filter }: Stop, uses: readonly Use[]): string {
 }
 
 /** The stops up to the first hidden one. The number of the rest would tell that one's health. */
-function shown(stops: readonly Stop[], { sees }: View): readonly Stop[] {
+function shown(stops: readonly Stop[], { sees }: TokenView): readonly Stop[] {
   const at = stops.findIndex(({ instances }) => instances !== null && !sees(instances));
   return at < 0 ? stops : stops.slice(0, at + 1);
 }
 
 /** The places that may take over. */
-function failoverText(others: readonly Stop[], datacenter: string, { sees }: View): string {
+function failoverText(others: readonly Stop[], datacenter: string, { sees }: TokenView): string {
   const names: string[] = [];
   for (const { place, instances, lack } of others) {
     const isHidden = instances !== null && !sees(instances);
@@ -117,7 +117,7 @@ const blank = (Service: string): RouteProblem => ({
 });
 
 /** A cause in words. */
-export function problemOf({ outcome, stops, datacenter, uses }: Cause, view: View): RouteProblem {
+export function problemOf({ outcome, stops, datacenter, uses }: RouteCause, view: TokenView): RouteProblem {
   const first = stops[0]!;
   const { place, lack } = first;
   const shares = sharesOf(uses);

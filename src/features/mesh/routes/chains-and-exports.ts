@@ -13,7 +13,7 @@ import { caRoots } from "../../ca/endpoints.ts";
 import { virtualIpEnsure } from "../actions/virtual-ips.ts";
 import type { ChainOverrides } from "../config-entry/chain-compiler.ts";
 import { meshGatewayMode } from "../config-entry/field-rules.ts";
-import { durationText, type Field, lowerText, struct, unknownKey } from "../config-entry/field-types.ts";
+import { durationText, type EntryField, lowerText, struct, unknownKey } from "../config-entry/field-types.ts";
 import { discoveryChain } from "../endpoints/chains-and-exports.ts";
 import { exportedServiceList } from "../endpoints/exported-services.ts";
 import { virtualIpSet } from "../endpoints/virtual-ip.ts";
@@ -64,7 +64,7 @@ async function setVirtualIps(c: Context): Promise<Reply> {
 }
 
 /** The body of a request for a discovery chain. */
-export const overrideFields: Field = struct({
+export const overrideFields: EntryField = struct({
   OverrideProtocol: lowerText,
   OverrideConnectTimeout: durationText,
   OverrideMeshGateway: struct({ Mode: meshGatewayMode }),

@@ -1,9 +1,9 @@
 // /v1/routes/health and its watch. Not in Consul.
 import type { Context } from "../../../http/handler-context.ts";
 import { PRESENT_PARAMS, type RouteRow } from "../../../http/route-table.ts";
-import type { Followed } from "../../../http/watch/feed.ts";
+import type { WatchedData } from "../../../http/watch/feed.ts";
 import { followList, keyedBy } from "../../../http/watch/sources.ts";
-import { type Watch, WATCH_PARAMS } from "../../../http/watch/routes.ts";
+import { type WatchRoute, WATCH_PARAMS } from "../../../http/watch/routes.ts";
 import type { RouteHealth, RouteProblem } from "../../../types/route-health.ts";
 import { routeHealth, type RouteHealthArgs } from "../endpoints/route-health.ts";
 import { meshSettingsOrLast } from "./settings.ts";
@@ -34,14 +34,14 @@ const problemRows = keyedBy<RouteProblem>(({ Service, Subset, State, Effect }) =
 );
 
 /** The same problems as a stream. */
-export const routeHealthWatch: Watch = {
+export const routeHealthWatch: WatchRoute = {
   path: "/v1/watch/routes/health",
   params: WATCH_PARAMS,
   summary: "Streams the routes that lead to no healthy instance, followed by every change; not in Consul",
   follow(c) {
-    let list: Followed | undefined;
+    let list: WatchedData | undefined;
     let args: RouteHealthArgs;
-    const opened = async (): Promise<Followed> =>
+    const opened = async (): Promise<WatchedData> =>
       (list ??= followList(c, routeHealth, (args = await argsOf(c)), ({ Problems }: RouteHealth) =>
         problemRows(Problems),
       ));

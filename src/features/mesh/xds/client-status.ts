@@ -10,7 +10,7 @@ import { followedDefaults, serviceOfProxy } from "./feed/mesh-reads.ts";
 import { type Item, KINDS } from "./offer.ts";
 import type { RuleProblem } from "./resources/source.ts";
 import type { RunningStreams, ServiceReport, UnparsedDetail } from "./running-streams.ts";
-import type { Session, SessionHost } from "./session.ts";
+import type { XdsSession, SessionHost } from "./session.ts";
 
 const PROBLEMS_MAX = 100;
 /** Limits for a report to the leader. */
@@ -42,18 +42,18 @@ const worst = (states: readonly XdsState[]): XdsState =>
   states.includes("rejected") ? "rejected" : states.includes("pending") ? "pending" : "accepted";
 
 /** The service of a sidecar whose proxy is registered, or else "". */
-function serviceOf({ local }: Agent, { client }: Session): string {
+function serviceOf({ local }: Agent, { client }: XdsSession): string {
   const record = client?.Kind === "sidecar" ? local.state.services.get(client.Name) : undefined;
   return record === undefined ? "" : serviceOfProxy(record.service);
 }
 
-function stateOf({ machine }: Session, item: Item): XdsState {
+function stateOf({ machine }: XdsSession, item: Item): XdsState {
   const own = machine.subscriptions[item.kind];
   return own.has(item) ? "accepted" : own.hasRejected(item) ? "rejected" : "pending";
 }
 
 /** A subset or a failover changes only endpoints, so those count too. */
-function chainState(session: Session, source: LiveSource): XdsState {
+function chainState(session: XdsSession, source: LiveSource): XdsState {
   const { subscriptions } = session.machine;
   const asked = source.items.filter(({ kind, name }) => {
     const own = subscriptions[kind];
@@ -82,7 +82,7 @@ async function latestIndexes({ timers }: Agent, readings: LiveReading<unknown>[]
 }
 
 /** The status of a stream whose first request has come. */
-function statusOf(agent: Agent, session: Session): XdsClient {
+function statusOf(agent: Agent, session: XdsSession): XdsClient {
   const { Name, Kind, UserAgent, feed, token, tracing } = session.client!;
   const { subscriptions } = session.machine;
   const sources = [...feed.sources];
@@ -139,7 +139,7 @@ function statusOf(agent: Agent, session: Session): XdsClient {
 }
 
 /** The status with the resources that were last sent. */
-function detailOf(agent: Agent, session: Session): UnparsedDetail {
+function detailOf(agent: Agent, session: XdsSession): UnparsedDetail {
   const items = KINDS.flatMap((kind) => [...session.machine.subscriptions[kind].sent.values()]);
   const Sent = items.map((item) => ({
     Kind: item.kind,
@@ -168,7 +168,7 @@ const urgency = ({ State, Problems }: XdsServiceClient): number =>
 /** The status of all streams of an agent. Lists are made in slices. */
 export function streamStatus({ feed, sessions }: SessionHost): RunningStreams {
   const { agent, queue } = feed;
-  const known = (): Session[] => [...sessions].filter(({ client }) => client !== null);
+  const known = (): XdsSession[] => [...sessions].filter(({ client }) => client !== null);
   let listings = 0;
   const limited = async <T>(work: () => Promise<T>): Promise<T> => {
     if (listings >= LISTINGS_MAX) throw new OperationalError("rate-limited", "Too many such requests are running");
@@ -179,7 +179,7 @@ export function streamStatus({ feed, sessions }: SessionHost): RunningStreams {
       listings--;
     }
   };
-  const inSlices = async <T>(all: readonly Session[], rowsOf: (session: Session) => T[]): Promise<T[]> => {
+  const inSlices = async <T>(all: readonly XdsSession[], rowsOf: (session: XdsSession) => T[]): Promise<T[]> => {
     const rows: T[] = [];
     for (const each of all) queue.add({ run: () => void (sessions.has(each) && rows.push(...rowsOf(each))) });
     await new Promise<void>((run) => queue.add({ run }));
@@ -187,9 +187,9 @@ export function streamStatus({ feed, sessions }: SessionHost): RunningStreams {
   };
   const report = async (service: string): Promise<ServiceReport> => {
     const isIt = (name: string): boolean => fold(name) === fold(service);
-    const sourcesOf = ({ client }: Session): LiveSource[] =>
+    const sourcesOf = ({ client }: XdsSession): LiveSource[] =>
       [...client!.feed.sources].filter(({ chains }) => chains.some(isIt));
-    const readingsOf = (session: Session): LiveReading<unknown>[] =>
+    const readingsOf = (session: XdsSession): LiveReading<unknown>[] =>
       sourcesOf(session).flatMap(({ chainReadings }) =>
         chainReadings.filter(({ question }) => isIt(question.chain!.service)),
       );
@@ -199,7 +199,7 @@ export function streamStatus({ feed, sessions }: SessionHost): RunningStreams {
     const latest = await latestIndexes(agent, await inSlices(concerned, readingsOf));
     const isLatest = ({ index, question }: LiveReading<unknown>): boolean =>
       index >= (latest.get(question.chain!.key) ?? Infinity);
-    const rowOf = (each: Session): XdsServiceClient =>
+    const rowOf = (each: XdsSession): XdsServiceClient =>
       serviceClient(statusOf(agent, each), isIt, readingsOf(each).every(isLatest));
     const rows = await inSlices(concerned, (each) => [rowOf(each)]);
     const Clients = rows.sort((a, b) => urgency(b) - urgency(a)).slice(0, REPORTED_MAX);

@@ -5,15 +5,15 @@ import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import type { ByKind, Item, Offer } from "./offer.ts";
-import type { Admitted, EnvoyJson, Resource } from "./resources/source.ts";
+import type { AdmittedSources, EnvoyJson, XdsResource } from "./resources/source.ts";
 import type { Subscription } from "./subscription.ts";
 
 const NOTE = /\.(\d{1,15})\.([\da-f]{0,16})$/;
 
 /** The sidecars of one service share the object. */
-const digests = new WeakMap<Admitted, string>();
+const digests = new WeakMap<AdmittedSources, string>();
 
-function digestOf(admitted: Admitted): string {
+function digestOf(admitted: AdmittedSources): string {
   const { named, others } = admitted;
   const exceptions = (): unknown => [...named].filter(([, grant]) => grant !== others).sort();
   if (!digests.has(admitted)) digests.set(admitted, fnv1a64(utf8(JSON.stringify([others, exceptions()]))).toString(16));
@@ -21,8 +21,8 @@ function digestOf(admitted: Admitted): string {
 }
 
 /** True if some source may have lost something. Any change to `Permissions` counts. */
-function takesAway(before: Admitted, after: Admitted): boolean {
-  const loses = (was: Admitted["others"], is: Admitted["others"]): boolean =>
+function takesAway(before: AdmittedSources, after: AdmittedSources): boolean {
+  const loses = (was: AdmittedSources["others"], is: AdmittedSources["others"]): boolean =>
     was !== is && was !== false && is !== true;
   const sourceLoses = (name: string): boolean =>
     loses(before.named.get(name) ?? before.others, after.named.get(name) ?? after.others);
@@ -33,12 +33,12 @@ function takesAway(before: Admitted, after: Admitted): boolean {
  * The count of one sidecar. Envoy keeps it in the version of its listeners, with a digest of the intentions. So a new
  * stream drains only if they have changed in between, even after a restart of the agent.
  */
-export class Drain {
+export class DrainCount {
   /** True while a drain waits for Envoy to accept the new intentions. Until then, a denied client could come back. */
   isDue = false;
   #count: number;
   #digest: string;
-  #admitted: Admitted | null = null;
+  #admitted: AdmittedSources | null = null;
   #renamed: { from: Item; count: number; item: Item } | undefined;
 
   /** @param version that of the stream's first request for listeners. */
@@ -51,9 +51,9 @@ export class Drain {
   /** Returns the offer with the count in its public listener. */
   *apply(
     offer: Offer,
-    admitted: Admitted | null,
+    admitted: AdmittedSources | null,
     subscriptions: ByKind<Subscription>,
-    encode: (resource: Resource, last: Item | undefined) => Work<Item>,
+    encode: (resource: XdsResource, last: Item | undefined) => Work<Item>,
   ): Work<Offer> {
     const guarded = [...offer.items.listener.values()].find(({ uses }) =>
       uses.some(({ kind }) => kind === "extension"),
@@ -81,7 +81,7 @@ export class Drain {
     return { ...offer, items: { ...offer.items, listener }, listenerNote };
   }
 
-  #take(admitted: Admitted): void {
+  #take(admitted: AdmittedSources): void {
     const before = this.#admitted;
     const digest = digestOf(admitted);
     this.isDue ||= before === null ? this.#digest !== "" && this.#digest !== digest : takesAway(before, admitted);

@@ -1,6 +1,6 @@
 // What the feed offers to a stream: encoded resources, and what it knows about the names that have none.
 import { finish, type Work } from "../../../util/interruptible-work.ts";
-import type { EnvoyJson, Resource, ResourceKind } from "./resources/source.ts";
+import type { EnvoyJson, XdsResource, ResourceKind } from "./resources/source.ts";
 
 /** The kinds of resources, in the order in which they are sent. */
 export const KINDS: readonly ResourceKind[] = ["secret", "cluster", "endpoints", "listener", "route", "extension"];
@@ -31,7 +31,7 @@ export interface Item extends Reference {
   readonly bytes: Uint8Array;
   /** Its body as text, which takes much less memory than the objects. */
   readonly json: string;
-  /** See `Resource`. */
+  /** See `XdsResource`. */
   readonly isStandIn: boolean;
   readonly isIncomplete: boolean;
   /** The resources that it names. */
@@ -60,10 +60,10 @@ export interface Offer {
 const VALUES_A_ROW = 64;
 
 /** The resources that a resource names. */
-export const usesOf = (resource: Resource): Reference[] => finish(usesInSteps(resource));
+export const usesOf = (resource: XdsResource): Reference[] => finish(usesInSteps(resource));
 
 /** Like `usesOf`. */
-export function* usesInSteps({ kind, name, body }: Resource): Work<Reference[]> {
+export function* usesInSteps({ kind, name, body }: XdsResource): Work<Reference[]> {
   if (kind !== "cluster" && kind !== "listener" && kind !== "route") return [];
   const found = new Map<string, Reference>();
   const add = (used: ResourceKind, usedName: unknown): void => {

@@ -1,11 +1,11 @@
 // Serves an agent's xDS streams. A runtime's gRPC listener loads it for the first call. See DESIGN.md.
 import type { Agent } from "../../../agent/agent.ts";
 import { streamStatus } from "./client-status.ts";
-import { Feed } from "./feed/feed.ts";
+import { XdsFeed } from "./feed/feed.ts";
 import { KeptClients } from "./feed/kept-clients.ts";
 import type { GrpcCall, GrpcHandler } from "./grpc-call.ts";
 import { runningStreams } from "./running-streams.ts";
-import { Session, type SessionHost } from "./session.ts";
+import { XdsSession, type SessionHost } from "./session.ts";
 import { loadWire, type Wire } from "./wire/messages.ts";
 
 const STREAMS_MAX = 10_000;
@@ -23,7 +23,7 @@ export function openStream(agent: Agent, call: GrpcCall): GrpcHandler {
   if (loaded === null) return afterLoading(agent, call);
   const host = hosts.get(agent) ?? startHost(agent, loaded);
   if (host.isStopped) call.end("unavailable", "The agent is stopping");
-  else if (host.sessions.size < STREAMS_MAX) return new Session(host, String(++host.opened), call);
+  else if (host.sessions.size < STREAMS_MAX) return new XdsSession(host, String(++host.opened), call);
   else call.end("resourceExhausted", `An agent serves at most ${STREAMS_MAX} xDS streams: use another agent`);
   return ENDED;
 }
@@ -61,8 +61,8 @@ function afterLoading(agent: Agent, call: GrpcCall): GrpcHandler {
 
 function startHost(agent: Agent, wire: Wire): Host {
   const { metrics, tokens } = agent;
-  const sessions = new Set<Session>();
-  const feed = new Feed(agent, wire.encodeInSteps, wire.canonical);
+  const sessions = new Set<XdsSession>();
+  const feed = new XdsFeed(agent, wire.encodeInSteps, wire.canonical);
   const kept = new KeptClients(feed);
   const pushes = metrics.counter("xds.server.pushes", "Counts the responses that were sent to xDS clients");
   const rejections = metrics.counter("xds.server.rejections", "Counts the responses that xDS clients rejected");

@@ -4,10 +4,10 @@ import { invalid, OperationalError } from "../../../types/error.ts";
 import type { XdsClientSummary } from "../../../types/xds.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
-import { Drain } from "./drain.ts";
+import { DrainCount } from "./drain.ts";
 import { LimitReached } from "./feed/budget.ts";
 import { ClientFeed } from "./feed/client-feed.ts";
-import type { Feed } from "./feed/feed.ts";
+import type { XdsFeed } from "./feed/feed.ts";
 import type { KeptClients } from "./feed/kept-clients.ts";
 import { SlicedJob } from "./feed/sliced-job.ts";
 import { ANY_SERVICE, type TokenFeed } from "./feed/token-feed.ts";
@@ -44,9 +44,9 @@ const NAMES_A_ROW = 4;
 
 /** What the streams of one agent have in common. */
 export interface SessionHost {
-  readonly feed: Feed;
+  readonly feed: XdsFeed;
   readonly wire: Wire;
-  readonly sessions: Set<Session>;
+  readonly sessions: Set<XdsSession>;
   readonly kept: KeptClients;
   readonly waiting: { bytes: number };
   readonly pushes: Counter;
@@ -54,7 +54,7 @@ export interface SessionHost {
 }
 
 /** What a stream knows once its first request has come. */
-export interface Client extends Pick<XdsClientSummary, "Name" | "Kind" | "UserAgent"> {
+export interface StreamClient extends Pick<XdsClientSummary, "Name" | "Kind" | "UserAgent"> {
   readonly token: TokenFeed;
   readonly usesDefaultToken: boolean;
   readonly feed: ClientFeed;
@@ -62,12 +62,12 @@ export interface Client extends Pick<XdsClientSummary, "Name" | "Kind" | "UserAg
 }
 
 /** One stream. */
-export class Session implements GrpcHandler {
+export class XdsSession implements GrpcHandler {
   readonly id: string;
   readonly call: GrpcCall;
   readonly sinceMs: number;
   readonly machine: StreamMachine = new StreamMachine();
-  client: Client | null = null;
+  client: StreamClient | null = null;
   offer: Offer | null = null;
   readonly #host: SessionHost;
   readonly #job: SlicedJob;
@@ -80,7 +80,7 @@ export class Session implements GrpcHandler {
   #unsentBytes = 0;
   #timer: Timer | null = null;
   /** Only for a sidecar that has asked for listeners. */
-  #drain: Drain | null = null;
+  #drain: DrainCount | null = null;
 
   constructor(host: SessionHost, id: string, call: GrpcCall) {
     this.#host = host;
@@ -138,7 +138,7 @@ export class Session implements GrpcHandler {
     const request = { kind, names: this.#keep({ kind, names }), version, nonce, rejection };
     // An earlier offer lacks the count, and would drain the listener.
     if (kind === "listener" && Kind === "sidecar" && this.#drain === null) {
-      this.#drain = new Drain(version);
+      this.#drain = new DrainCount(version);
       if (this.offer !== null) this.#step({ type: "offer", offer: { ...this.offer, whole: "loading" } });
       this.changed();
     }
@@ -248,7 +248,7 @@ export class Session implements GrpcHandler {
     const { feed, token, tracing } = this.client!;
     const { subscriptions } = this.machine;
     this.#needsOffer = false;
-    const encode: Feed["encode"] = (resource, last) => this.#host.feed.encode(resource, last);
+    const encode: XdsFeed["encode"] = (resource, last) => this.#host.feed.encode(resource, last);
     const made = yield* tracing.apply(yield* feed.offer(subscriptions), encode);
     const drain = this.#drain;
     this.offer = drain === null ? made : yield* drain.apply(made, feed.admitted, subscriptions, encode);
@@ -280,7 +280,7 @@ export class Session implements GrpcHandler {
     this.client = this.#clientOf(wire.decodeNode(node));
   }
 
-  #clientOf({ id, metadata, agentName, agentVersion }: ClientNode): Client {
+  #clientOf({ id, metadata, agentName, agentVersion }: ClientNode): StreamClient {
     const { feed } = this.#host;
     const isSidecar = String(metadata.get("proconsul.sidecar")) === "true";
     if (id.length > NAME_CHARS_MAX || (isSidecar && id === ""))

@@ -4,7 +4,7 @@ import type { Work } from "../../../util/interruptible-work.ts";
 import type { Item, Offer } from "./offer.ts";
 import { LISTENER_TRACING } from "./resources/raw-json.ts";
 import { USUAL_TRACING } from "./resources/sidecar/listeners.ts";
-import type { RuleProblem, Resource } from "./resources/source.ts";
+import type { RuleProblem, XdsResource } from "./resources/source.ts";
 
 const USUAL = JSON.stringify(USUAL_TRACING);
 const REASON_CHARS_MAX = 400;
@@ -66,7 +66,7 @@ export class TracingFallback {
   }
 
   /** Returns the offer without the rejected tracing. */
-  *apply(offer: Offer, encode: (resource: Resource, last: Item | undefined) => Work<Item>): Work<Offer> {
+  *apply(offer: Offer, encode: (resource: XdsResource, last: Item | undefined) => Work<Item>): Work<Offer> {
     const refusal = this.#refusal;
     if (refusal === null) return offer;
     const offered = [...offer.items.listener.values()];

@@ -1,5 +1,5 @@
 // `migrate check`: reports what would move from a Consul, what would not, and which settings differ.
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { readConfigFiles } from "../../../cli/config-files.ts";
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { errorText, failed } from "../../../cli/error-text.ts";
@@ -55,7 +55,7 @@ const ANY_MACHINE = {
 };
 
 /** The `migrate check` command. */
-export const migrateCheck: Command = {
+export const migrateCheck: CliCommand = {
   name: "migrate check",
   synopsis: "Shows what would move from a Consul, and what would not",
   operands: "[options] [ADDRESS]",

@@ -1,5 +1,5 @@
 // `migrate` moves a running datacenter from Consul to Proconsul, and back. Consul has no such command.
-import { CliError, type Command } from "../../../cli/command.ts";
+import { CliError, type CliCommand } from "../../../cli/command.ts";
 import { failed } from "../../../cli/error-text.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { columns } from "../../../cli/table.ts";
@@ -58,7 +58,7 @@ function dryRunVerdict(outcome: MigrationOutcome, ignore: readonly string[]): { 
   return { text: lines.join("\n"), isBlocked };
 }
 
-const status: Command = {
+const status: CliCommand = {
   name: "migrate status",
   synopsis: "Shows the phase and the progress of the migration",
   flags: [SHOW, { name: "format", type: "string", usage: 'The output format: "pretty" or "json".' }],
@@ -73,7 +73,7 @@ const status: Command = {
   },
 };
 
-function stepCommand(step: MigrationStep, synopsis: string, help: string): Command {
+function stepCommand(step: MigrationStep, synopsis: string, help: string): CliCommand {
   const holds = step === "switch" || step === "back";
   return {
     name: `migrate ${step}`,
@@ -112,7 +112,7 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): Comma
 }
 
 /** The `migrate` commands. */
-export const migrateCommands: readonly Command[] = [
+export const migrateCommands: readonly CliCommand[] = [
   { name: "migrate", synopsis: "Moves a running datacenter from Consul, and back" },
   status,
   stepCommand(

@@ -1,6 +1,6 @@
 // The progress of a migration's step. Its snapshots travel between the leader and Consul, so the leader is asked.
 import type { CliIo } from "../../../cli/io.ts";
-import { type Progress, withProgress } from "../../../cli/progress.ts";
+import { type WorkProgress, withProgress } from "../../../cli/progress.ts";
 import type { Transport } from "../../../client/transport.ts";
 import type { MigrationStatus, MigrationTransfer } from "../../../types/migration.ts";
 
@@ -26,7 +26,7 @@ export async function duringStep<T>(io: CliIo, transport: Transport, step: () =>
   return withProgress(io, () => progressOf(transfer), step).finally(() => over.abort());
 }
 
-function progressOf(transfer: MigrationTransfer | undefined): Progress {
+function progressOf(transfer: MigrationTransfer | undefined): WorkProgress {
   if (transfer === undefined) return { label: "Waiting for the leader" };
   const { Bytes: bytes, TotalBytes: totalBytes } = transfer;
   if (bytes === 0 || bytes === totalBytes) return { label: "Waiting for Consul" };

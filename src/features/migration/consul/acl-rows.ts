@@ -1,11 +1,11 @@
 // Converts ACL records between Consul's form and ours, which counts in milliseconds and omits empty fields.
 import type {
-  AclAuthMethod,
+  StoredAuthMethod,
   AclBindingRule,
   AclPolicy,
   AclRole,
   AclTemplateVariables,
-  AclToken,
+  StoredToken,
 } from "../../../types/acl.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import {
@@ -47,7 +47,7 @@ const identities = {
 };
 
 /** A token. */
-export const tokenRow: Decoder<AclToken> = sparse<AclToken>({
+export const tokenRow: Decoder<StoredToken> = sparse<StoredToken>({
   AccessorID: string,
   SecretID: string,
   Description: string,
@@ -83,7 +83,7 @@ export const roleRow: Decoder<AclRole> = sparse<AclRole>({
 });
 
 /** An auth method. */
-export const authMethodRow: Decoder<AclAuthMethod> = sparse<AclAuthMethod>({
+export const authMethodRow: Decoder<StoredAuthMethod> = sparse<StoredAuthMethod>({
   Name: string,
   Type: string,
   DisplayName: ifSet(string),

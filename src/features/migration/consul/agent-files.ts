@@ -1,5 +1,5 @@
 // Decodes the JSON files in which a Consul agent persists its services, its checks and the results of TTL checks.
-import { type CheckDefinition, checkFault, checkFields } from "../../../config/definitions/check-definition.ts";
+import { type ParsedCheck, checkFault, checkFields } from "../../../config/definitions/check-definition.ts";
 import type { HealthCheck, NodeService } from "../../../types/records.ts";
 import {
   bool,
@@ -21,7 +21,7 @@ export const serviceFile: Decoder<{ Token: string; Service: NodeService; Locally
   object({ Token: string, Service: serviceRow, LocallyRegisteredAsSidecar: bool });
 
 /** Unset fields are dropped, so that an unknown field is an error only if the check relies on it. */
-const definition: Decoder<CheckDefinition> = mapped(map(raw), (given, path) => {
+const definition: Decoder<ParsedCheck> = mapped(map(raw), (given, path) => {
   // Consul fills in the two proxy targets itself, for checks that it routes through a sidecar.
   const { ProxyHTTP: _http, ProxyGRPC: _grpc, ...fields } = given;
   const set = Object.entries(fields).filter(([name, value]) => Boolean(value) || name === "H2PingUseTLS");
@@ -32,7 +32,7 @@ const definition: Decoder<CheckDefinition> = mapped(map(raw), (given, path) => {
 });
 
 /** A file in `checks/`. A maintenance mode has no `ChkType`. */
-export const checkFile: Decoder<{ Token: string; Check: HealthCheck; ChkType: CheckDefinition | null }> = object({
+export const checkFile: Decoder<{ Token: string; Check: HealthCheck; ChkType: ParsedCheck | null }> = object({
   Token: string,
   Check: checkRow,
   ChkType: nullable(definition),

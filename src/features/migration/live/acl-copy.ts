@@ -2,7 +2,7 @@
 // a snapshot takes grows with the number of keys. See DESIGN.md.
 import type { CopiedRow } from "../../../state/commands/source-of-truth-fence.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { AclToken } from "../../../types/acl.ts";
+import type { StoredToken } from "../../../types/acl.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { decode, type Decoder } from "../../../util/decode-json.ts";
 import { policyRow, roleRow, tokenRow } from "../consul/acl-rows.ts";
@@ -103,7 +103,7 @@ export class AclCopy {
     const reply = await consul.send({ method: "GET", target: `/v1/acl/${list}?consistent` });
     // Consul does not know the tokens of machines from `init`.
     const own = table === "aclTokens" ? agent.serverRole.tokensOfInit() : null;
-    const isOwn = (one: Listed): boolean => own?.has((one as AclToken).AccessorID) === true;
+    const isOwn = (one: Listed): boolean => own?.has((one as StoredToken).AccessorID) === true;
     const known = new Map(ours(agent.server.state).flatMap((one) => (isOwn(one) ? [] : [[idOf(one), one] as const])));
     if ([...known.values()].some(({ ModifyIndex }) => ModifyIndex > indexOf(reply)))
       throw refusal(`Consul's index of ${list} went back`);

@@ -15,7 +15,7 @@ import {
 import { isBeyondConsul } from "./beyond-consul.ts";
 import { indexOf } from "./consul-api.ts";
 import { forSession } from "./session-body.ts";
-import { Target } from "./request-url.ts";
+import { RelayTarget } from "./request-url.ts";
 
 /** The pause while the servers that were asked disagree about the phase. */
 const RETRY_MS = 20;
@@ -24,14 +24,14 @@ const RETRY_MS = 20;
 export function serveClient<T>(agent: Agent, request: FrontRequest<T>): Promise<T> {
   const { call } = request;
   if (isBeyondConsul(call)) return serveFromStore(request);
-  const isSession = new Target(call.target).path === "/v1/session/create";
+  const isSession = new RelayTarget(call.target).path === "/v1/session/create";
   return serveEither(agent, isSession ? { ...request, call: forSession(agent, call) } : request);
 }
 
 /** The agent does not know the phase, and the migration may be over. So the store decides. */
 async function serveFromStore<T>({ call, here }: FrontRequest<T>): Promise<T> {
   try {
-    return await here(new Target(call.target).query);
+    return await here(new RelayTarget(call.target).query);
   } catch (error) {
     throw isMigrating(error) ? notDuringMigration() : error;
   }
@@ -52,7 +52,7 @@ class Passage<T> {
   isGone = false;
   readonly #agent: Agent;
   readonly #request: FrontRequest<T>;
-  readonly #asked: Target;
+  readonly #asked: RelayTarget;
   /** When a blocking query must end. Null for other requests. */
   readonly #untilMs: number | null;
 
@@ -60,7 +60,7 @@ class Passage<T> {
     const { defaultQueryTimeMs, maxQueryTimeMs } = agent.config;
     this.#agent = agent;
     this.#request = request;
-    const { index, waitMs } = (this.#asked = new Target(request.call.target));
+    const { index, waitMs } = (this.#asked = new RelayTarget(request.call.target));
     const blocks = request.call.method === "GET" && index > 0 && waitMs !== null;
     this.#untilMs = blocks ? request.startedMs + Math.min(waitMs || defaultQueryTimeMs, maxQueryTimeMs) : null;
   }
@@ -91,7 +91,7 @@ class Passage<T> {
   }
 
   /** The target, with the rest of its wait. */
-  get #target(): Target {
+  get #target(): RelayTarget {
     return this.#untilMs === null ? this.#asked : this.#asked.withWait(this.#untilMs - this.#agent.timers.now);
   }
 

@@ -3,7 +3,7 @@ import { sameRecord } from "../../../state/deep-equal.ts";
 import { enterpriseSettings } from "../../../state/tables/autopilot.ts";
 import type { AutopilotConfig, Unindexed } from "../../../types/records.ts";
 import { nsPerMs } from "../../../util/duration.ts";
-import type { Rows } from "./compare-rows.ts";
+import type { RowsByTable } from "./compare-rows.ts";
 import type { Task } from "./leader-task.ts";
 
 type Settings = Unindexed<AutopilotConfig>;
@@ -17,7 +17,7 @@ const CONSUL_DEFAULTS: Settings = {
 };
 
 /** Writes the settings, if that changes them. */
-export async function copyAutopilot(task: Task, { autopilot: [theirs] }: Rows): Promise<void> {
+export async function copyAutopilot(task: Task, { autopilot: [theirs] }: RowsByTable): Promise<void> {
   if (theirs === undefined) return;
   const ours = task.agent.server.state.autopilotConfig().value ?? theirs;
   const wasSetByApi = theirs.ModifyIndex > theirs.CreateIndex;

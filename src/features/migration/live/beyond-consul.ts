@@ -5,14 +5,14 @@ import { text } from "../../../util/bytes.ts";
 import { isObject } from "../../../util/is-object.ts";
 import { isTtlName } from "../../../util/ttl-names.ts";
 import type { ConsulCall } from "../agent-migration.ts";
-import { Target } from "./request-url.ts";
+import { RelayTarget } from "./request-url.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "a write that sets it must not reach Consul" }>;
 
 /** True for a write with a TTL other than a lock's, and for a transaction with a verb that Consul lacks. */
 export function isBeyondConsul({ method, target, body }: ConsulCall): boolean {
   if (method !== "PUT") return false;
-  const asked = new Target(target);
+  const asked = new RelayTarget(target);
   if (asked.path.startsWith("/v1/kv/"))
     return !asked.has("acquire", "release") && [...new URLSearchParams(asked.query).keys()].some(isTtlName);
   if (asked.path !== "/v1/txn" || body === undefined) return false;

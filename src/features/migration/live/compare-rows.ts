@@ -22,12 +22,12 @@ export const SERVER_SERVICE = "consul";
 const ROWS_A_TURN = 16_384;
 
 /** The rows of a store by table. Keys are in order. */
-export type Rows = { readonly [N in TableName]: readonly RowOf<N>[] } & {
+export type RowsByTable = { readonly [N in TableName]: readonly RowOf<N>[] } & {
   readonly tombstones: readonly { key: string; index: number }[];
 };
 
 /** Lists the rows that a store has at the time of the call. */
-export async function rowsOf(store: StateStore, pause: () => Promise<void>): Promise<Rows> {
+export async function rowsOf(store: StateStore, pause: () => Promise<void>): Promise<RowsByTable> {
   const rows: Record<string, object[]> = {
     tombstones: [],
     ...Object.fromEntries(TABLES.map(({ name }) => [name, []])),
@@ -37,21 +37,21 @@ export async function rowsOf(store: StateStore, pause: () => Promise<void>): Pro
     rows[record.table]?.push("record" in record ? record.record : record);
     if (++count % ROWS_A_TURN === 0) await pause();
   }
-  return rows as unknown as Rows;
+  return rows as unknown as RowsByTable;
 }
 
 /** Lists the rows of Consul's snapshot. */
-export function rowsFrom(set: RowSet): Rows {
+export function rowsFrom(set: RowSet): RowsByTable {
   return {
     ...Object.fromEntries(TABLES.map(({ name }) => [name, [...set.of(name).values()]])),
     // Consul orders keys by their UTF-8 bytes, which is almost the store's order.
     kv: [...set.of("kv").values()].sort((a, b) => (a.Key < b.Key ? -1 : 1)),
     tombstones: Array.from(set.tombstones, ([key, index]) => ({ key, index })),
-  } as unknown as Rows;
+  } as unknown as RowsByTable;
 }
 
 /** The rows in the form and order of a snapshot. */
-export function* recordsOf(rows: Rows): Generator<SnapshotRecord> {
+export function* recordsOf(rows: RowsByTable): Generator<SnapshotRecord> {
   for (const { key, index } of rows.tombstones) yield { table: "tombstones", key, index };
   for (const { name } of TABLES) for (const record of rows[name]) yield { table: name, record } as SnapshotRecord;
 }
@@ -61,11 +61,11 @@ export const nodeNames = (rows: readonly { Node: string }[]): Set<string> =>
   new Set(rows.map(({ Node }) => fold(Node)));
 
 /** The nodes whose agent is alive. */
-export const liveAgents = ({ checks }: Rows): Set<string> =>
+export const liveAgents = ({ checks }: RowsByTable): Set<string> =>
   nodeNames(checks.filter(({ CheckID, Status }) => CheckID === SERF_HEALTH && Status === "passing"));
 
 /** Consul's servers and link agents, unless applications use them. They do not move. */
-export function infrastructure({ nodes, services, sessions }: Rows): Set<string> {
+export function infrastructure({ nodes, services, sessions }: RowsByTable): Set<string> {
   const used = nodeNames([...services.filter(({ ID }) => ID !== SERVER_SERVICE), ...sessions]);
   const servers = services.filter(({ ID }) => ID === SERVER_SERVICE);
   const links = nodes.filter(({ Meta }) => Meta?.["proconsul"] === "link");
@@ -87,7 +87,7 @@ const checkForConsul = (check: HealthCheck): HealthCheck =>
   check.CheckID === SERF_HEALTH ? { ...check, CheckID: MOVED_CHECK, Name: MOVED_CHECK_NAME } : check;
 
 /** Consul's rows as the store must have them. */
-export function imported(theirs: Rows): Rows {
+export function imported(theirs: RowsByTable): RowsByTable {
   const staying = infrastructure(theirs);
   const agents = nodeNames(theirs.checks.filter(({ CheckID }) => CheckID === SERF_HEALTH));
   return {
@@ -103,7 +103,7 @@ export function imported(theirs: Rows): Rows {
 }
 
 /** The store's rows as Consul must have them. Consul keeps its live agents and the tables that are not copied. */
-export function exported(ours: Rows, theirs: Rows): Rows {
+export function exported(ours: RowsByTable, theirs: RowsByTable): RowsByTable {
   const agents = liveAgents(theirs);
   const merged = <T extends { Node: string }>(own: readonly T[], other: readonly T[]): T[] => [
     ...on(own, agents, false),
@@ -129,7 +129,7 @@ export function exported(ours: Rows, theirs: Rows): Rows {
 }
 
 /** The writes that turn `from` into `to`. Their order keeps references and unique names valid after each one. */
-export async function difference(from: Rows, to: Rows, pause: () => Promise<void>): Promise<CopiedRow[]> {
+export async function difference(from: RowsByTable, to: RowsByTable, pause: () => Promise<void>): Promise<CopiedRow[]> {
   const removals: CopiedRow[][] = [];
   const writes: CopiedRow[] = [];
   for (const name of COPIED_TABLES) {
@@ -192,5 +192,5 @@ const sameEntry = (a: KVEntry, b: KVEntry): boolean =>
   equal(a.Value, b.Value);
 
 /** The keys that are locked. */
-export const lockedKeys = ({ kv }: Rows): string[] =>
+export const lockedKeys = ({ kv }: RowsByTable): string[] =>
   kv.filter(({ Session }) => Session !== undefined).map(({ Key }) => Key);

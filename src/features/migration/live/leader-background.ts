@@ -6,7 +6,16 @@ import { AclCopy } from "./acl-copy.ts";
 import { CALL_TIMEOUT_MS, indexOf } from "./consul-api.ts";
 import type { ConsulMembers } from "./register-members.ts";
 import { release, writeCopy } from "./operator-steps.ts";
-import { checkSettings, ignoreFlag, planCopy, reasonsOf, refusal, some, type Survey, takeSurvey } from "./preflight.ts";
+import {
+  checkSettings,
+  ignoreFlag,
+  planCopy,
+  reasonsOf,
+  refusal,
+  some,
+  type ConsulSurvey,
+  takeSurvey,
+} from "./preflight.ts";
 import type { Task } from "./leader-task.ts";
 import { SerialWork, within } from "./waiting.ts";
 
@@ -16,7 +25,7 @@ const RETRY_MS = 5000;
 const WATCH_MS = 60_000;
 
 /** The part of a survey that the status shows. */
-export type Findings = Pick<Survey, "unmoved" | "leftOut" | "strayWrites">;
+export type Findings = Pick<ConsulSurvey, "unmoved" | "leftOut" | "strayWrites">;
 
 /** Lives for one term of a leader. */
 export class MigrationLeader {
@@ -84,7 +93,7 @@ export class MigrationLeader {
   }
 
   /** Reads Consul's snapshot, and notes what it shows. */
-  async survey(task: Task): Promise<Survey> {
+  async survey(task: Task): Promise<ConsulSurvey> {
     const survey = await takeSurvey(task, this.acls.version, this.members?.settled() ?? (() => new Set()));
     const { unmoved, leftOut, strayWrites } = survey;
     const reported = new Set(this.findings.strayWrites);

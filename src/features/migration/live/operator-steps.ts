@@ -23,7 +23,7 @@ import {
   nodeNames,
   on,
   recordsOf,
-  type Rows,
+  type RowsByTable,
   rowsOf,
   SERVER_SERVICE,
 } from "./compare-rows.ts";
@@ -37,7 +37,7 @@ import {
   reasonsOf,
   refusal,
   some,
-  type Survey,
+  type ConsulSurvey,
 } from "./preflight.ts";
 import { NO_MIGRATION, type Task } from "./leader-task.ts";
 
@@ -48,7 +48,7 @@ export interface StepHost {
   readonly relay: Relay;
   readonly acls: AclCopy;
   isRestoring: boolean;
-  survey(task: Task): Promise<Survey>;
+  survey(task: Task): Promise<ConsulSurvey>;
 }
 
 const ALLOWED_IN: Record<MigrationStep, readonly MigrationPhase[]> = {
@@ -76,7 +76,7 @@ export async function release(task: Task): Promise<void> {
 }
 
 /** Brings the copy up to date. */
-export async function writeCopy(task: Task, acls: AclCopy, survey: Survey, { writes }: CopyPlan): Promise<void> {
+export async function writeCopy(task: Task, acls: AclCopy, survey: ConsulSurvey, { writes }: CopyPlan): Promise<void> {
   const { index, aclVersion, rows } = survey;
   await acls.write(task, writes, index, aclVersion);
   await copyAutopilot(task, rows);
@@ -90,7 +90,7 @@ export async function writeCopy(task: Task, acls: AclCopy, survey: Survey, { wri
 }
 
 /** One run of a step. */
-export class Step {
+export class OperatorStep {
   obstacles: Obstacle[] = [];
   heldMs = 0;
   #settings: SettingDifference[] = [];
@@ -133,7 +133,7 @@ export class Step {
     throw refusal(`${reasonsOf(left)}. Use ${ignoreFlag(obstacles)} to proceed anyway`);
   }
 
-  async #start(survey: Survey): Promise<void> {
+  async #start(survey: ConsulSurvey): Promise<void> {
     const task = this.#task;
     const { kv, sessions, queries, config, services, aclTokens } = await rowsOf(task.agent.server.state, task.pause);
     // A new datacenter has the anonymous token and one management token.
@@ -149,12 +149,12 @@ export class Step {
     await writeCopy(task, this.#host.acls, survey, await planCopy(task, survey));
   }
 
-  async #refresh(survey: Survey): Promise<void> {
+  async #refresh(survey: ConsulSurvey): Promise<void> {
     const plan = await planCopy(this.#task, survey);
     if (this.#mayProceed(plan.obstacles)) await writeCopy(this.#task, this.#host.acls, survey, plan);
   }
 
-  async #front(survey: Survey): Promise<void> {
+  async #front(survey: ConsulSurvey): Promise<void> {
     const task = this.#task;
     const plan = await planCopy(task, survey);
     if (!this.#mayProceed([...plan.obstacles, ...this.#nameClashes(survey), ...this.#meshSettings(survey)])) return;
@@ -163,7 +163,7 @@ export class Step {
   }
 
   /** With other settings, intentions would stop working or would allow more. */
-  #meshSettings({ state }: Survey): Obstacle[] {
+  #meshSettings({ state }: ConsulSurvey): Obstacle[] {
     if (!usesMesh(state.rows)) return [];
     const reasons = this.#settings.filter(({ Name }) => Name === INTENTIONS).map(differenceText);
     if (!this.#task.agent.config.connect.enabled)
@@ -171,7 +171,7 @@ export class Step {
     return reasons.map((reason) => ["settings", reason]);
   }
 
-  #nameClashes({ rows }: Survey): Obstacle[] {
+  #nameClashes({ rows }: ConsulSurvey): Obstacle[] {
     const agents = liveAgents(rows);
     const both = this.#task.agent.lan.pool.members.filter(
       ({ name, status }) => status === "alive" && agents.has(fold(name)),
@@ -183,10 +183,10 @@ export class Step {
     );
   }
 
-  async #switch(first: Survey): Promise<void> {
+  async #switch(first: ConsulSurvey): Promise<void> {
     const { agent, consul } = this.#task;
     const others = (await consul.get<string[]>("/v1/catalog/datacenters")).filter((name) => name !== agent.datacenter);
-    const catchUp = async (task: Task, survey: Survey): Promise<boolean> => {
+    const catchUp = async (task: Task, survey: ConsulSurvey): Promise<boolean> => {
       const plan = await planCopy(task, survey);
       const mayProceed = this.#mayProceed([
         ...plan.obstacles,
@@ -217,7 +217,7 @@ export class Step {
     });
   }
 
-  async #back(base: Survey): Promise<void> {
+  async #back(base: ConsulSurvey): Promise<void> {
     const { server, platform } = this.#task.agent;
     const obstacles = [
       ...strayObstacles(base.erasedByBack),
@@ -345,13 +345,17 @@ export class Step {
 /** A snapshot for Consul. */
 interface Return {
   readonly index: number;
-  readonly rows: Rows;
+  readonly rows: RowsByTable;
   readonly file: Uint8Array;
   readonly isComplete: boolean;
 }
 
 /** Keys must be equal, and other rows present. What Consul has done since the restore does not count. */
-async function notRestored({ index, rows, isComplete }: Return, found: Rows, pause: Task["pause"]): Promise<string[]> {
+async function notRestored(
+  { index, rows, isComplete }: Return,
+  found: RowsByTable,
+  pause: Task["pause"],
+): Promise<string[]> {
   const changed = new Set([
     ...found.kv.flatMap(({ Key, ModifyIndex }) => (ModifyIndex > index ? [Key] : [])),
     ...found.tombstones.flatMap((deleted) => (deleted.index > index ? [deleted.key] : [])),

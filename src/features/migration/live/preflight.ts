@@ -6,15 +6,23 @@ import type { Migration, MigrationCheck, UnmovedMachine } from "../../../types/m
 import { leftOutLines } from "../../../util/print-left-out.ts";
 import type { ConsulState } from "../consul/snapshot-to-rows.ts";
 import { differenceText, type SettingDifference, settingDifferences, settingsIn } from "../consul/compare-settings.ts";
-import { difference, imported, infrastructure, liveAgents, type Rows, rowsFrom, rowsOf } from "./compare-rows.ts";
+import {
+  difference,
+  imported,
+  infrastructure,
+  liveAgents,
+  type RowsByTable,
+  rowsFrom,
+  rowsOf,
+} from "./compare-rows.ts";
 import { strayWrites } from "./stray-writes.ts";
 import type { Task } from "./leader-task.ts";
 
 /** Consul's state at one index. */
-export interface Survey {
+export interface ConsulSurvey {
   readonly state: ConsulState;
   readonly index: number;
-  readonly rows: Rows;
+  readonly rows: RowsByTable;
   readonly unmoved: UnmovedMachine[];
   readonly leftOut: string[];
   /** Empty before the switch. */
@@ -54,7 +62,11 @@ export const ignoreFlag = (obstacles: readonly Obstacle[]): string =>
 export const refusal = (message: string): OperationalError => new OperationalError("conflict", message);
 
 /** Reads Consul's snapshot. @param mirrored see `strayWrites`. */
-export async function takeSurvey(task: Task, aclVersion: number, mirrored: () => ReadonlySet<string>): Promise<Survey> {
+export async function takeSurvey(
+  task: Task,
+  aclVersion: number,
+  mirrored: () => ReadonlySet<string>,
+): Promise<ConsulSurvey> {
   const state = await task.consul.snapshot();
   const rows = rowsFrom(state.rows);
   const { index } = state;
@@ -80,7 +92,7 @@ export async function takeSurvey(task: Task, aclVersion: number, mirrored: () =>
 export const knownIndex = ({ ConsulIndex, ReturnIndex }: Migration, index: number): number =>
   Math.max(ConsulIndex, index >= ReturnIndex ? ReturnIndex : 0);
 
-function unmoved(rows: Rows): UnmovedMachine[] {
+function unmoved(rows: RowsByTable): UnmovedMachine[] {
   const agents = liveAgents(rows);
   const staying = infrastructure(rows);
   const machines = new Map<string, UnmovedMachine>();
@@ -95,7 +107,7 @@ function unmoved(rows: Rows): UnmovedMachine[] {
 }
 
 /** Compares the store with Consul. */
-export async function planCopy(task: Task, { rows, index }: Survey): Promise<CopyPlan> {
+export async function planCopy(task: Task, { rows, index }: ConsulSurvey): Promise<CopyPlan> {
   const ours = await rowsOf(task.agent.server.state, task.pause);
   const { serverRole, server } = task.agent;
   const own = serverRole.tokensOfInit();

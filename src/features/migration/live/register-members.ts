@@ -2,7 +2,7 @@
 // copies their services, for clients that still read from Consul.
 import { catalogMember } from "../../../agent/pool/member-tags.ts";
 import { ChangeSignal } from "../../../rpc/change-signal.ts";
-import { type Member, SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
+import { type PoolMember, SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HealthCheck, NodeService, UserMap } from "../../../types/records.ts";
@@ -110,7 +110,7 @@ export class ConsulMembers {
     }
   }
 
-  async #pass(members: readonly Member[]): Promise<void> {
+  async #pass(members: readonly PoolMember[]): Promise<void> {
     const { consul } = this.#task;
     const known = new Map<string, Known>();
     const note = (name: string, fact: Known): unknown => known.set(fold(name), { ...known.get(fold(name)), ...fact });
@@ -123,7 +123,7 @@ export class ConsulMembers {
   }
 
   /** Moved machines that the pool does not know. They count as failed, and later as left. */
-  *#absent(members: readonly Member[], known: ReadonlyMap<string, Known>): Generator<Member> {
+  *#absent(members: readonly PoolMember[], known: ReadonlyMap<string, Known>): Generator<PoolMember> {
     const { timers, config, datacenter } = this.#task.agent;
     const names = new Set(members.map(({ name }) => fold(name)));
     for (const name of names) this.#absentSinceMs.delete(name);
@@ -137,7 +137,7 @@ export class ConsulMembers {
     }
   }
 
-  async #reconcile(member: Member, known: Known): Promise<void> {
+  async #reconcile(member: PoolMember, known: Known): Promise<void> {
     const { name: Node, status } = member;
     const { consul, agent } = this.#task;
     const { moved, serf } = known;
@@ -164,7 +164,7 @@ export class ConsulMembers {
     this.#changes.tell();
   }
 
-  #register({ id: ID, name: Node, address: Address, status }: Member): Promise<void> {
+  #register({ id: ID, name: Node, address: Address, status }: PoolMember): Promise<void> {
     const health =
       status === "alive"
         ? { Status: "passing", Output: "Agent alive and reachable" }
@@ -177,7 +177,7 @@ export class ConsulMembers {
    * Makes Consul's pool forget an agent. Otherwise Consul's leader would remove its node once a minute. It removes the
    * node one last time, so this waits for a placeholder to disappear.
    */
-  async #prune({ name: Node, address: Address }: Member): Promise<void> {
+  async #prune({ name: Node, address: Address }: PoolMember): Promise<void> {
     const task = this.#task;
     const { consul, agent } = task;
     const name = encodeURIComponent(Node);

@@ -13,7 +13,7 @@ import { isRelayedPath } from "../actions.ts";
 import type { ConsulCall, ConsulReply } from "../agent-migration.ts";
 import { isBeyondConsul } from "./beyond-consul.ts";
 import { CALL_TIMEOUT_MS, type ConsulLink } from "./consul-api.ts";
-import { Target } from "./request-url.ts";
+import { RelayTarget } from "./request-url.ts";
 import { recordOf } from "./leader-task.ts";
 
 /** The longest that one call blocks in Consul. */
@@ -130,7 +130,11 @@ export class Relay {
   }
 
   /** After `back`, no reply has an index below one that the store has reported. */
-  async #get(asked: Target, token: string, { Epoch, ReturnIndex, SinceMs }: Migration): Promise<ConsulReply | null> {
+  async #get(
+    asked: RelayTarget,
+    token: string,
+    { Epoch, ReturnIndex, SinceMs }: Migration,
+  ): Promise<ConsulReply | null> {
     const { datacenter, platform } = this.#agent;
     const isOurs = (asked.get("datacenter") || asked.get("dc") || datacenter) === datacenter;
     const floor = isOurs ? ReturnIndex : 0;
@@ -147,7 +151,7 @@ export class Relay {
   }
 
   /** Equal queries with the same token share one connection. Returns null if the phase changes. */
-  #block(target: Target, token: string, epoch: number, waitMs: number): Promise<ConsulReply | null> {
+  #block(target: RelayTarget, token: string, epoch: number, waitMs: number): Promise<ConsulReply | null> {
     const { timers } = this.#agent;
     const key = `${epoch} ${token} ${target.without("wait").text}`;
     const readNow = (): Promise<ConsulReply> =>
@@ -186,12 +190,12 @@ const atLeast = (reply: ConsulReply, name: string, least: number): ConsulReply =
   Number(reply.headers[name]) < least ? { ...reply, headers: { ...reply.headers, [name]: String(least) } } : reply;
 
 /** Checks a call, which any agent may have made. It must not reach the Consul agent's own routes. */
-function targetOf(call: ConsulCall): Target {
+function targetOf(call: ConsulCall): RelayTarget {
   if (typeof call?.target !== "string" || !METHODS.has(call.method)) throw malformedCall();
   if (call.body !== undefined && !(call.body instanceof Uint8Array)) throw malformedCall();
-  const target = new Target(wellFormed(call.target).replaceAll(/[^\x21-\x7e]|[#\\]/gu, encodeURIComponent));
+  const target = new RelayTarget(wellFormed(call.target).replaceAll(/[^\x21-\x7e]|[#\\]/gu, encodeURIComponent));
   if (!isRelayedPath(target.path) || /(?:\/|%2f)(?:\.|%2e){2}(?:\/|%2f|$)/i.test(target.path))
     throw new OperationalError("invalid-request", "This path cannot be passed to Consul");
   // An older Consul also splits parameters at semicolons.
-  return new Target(`${target.path}?${target.query.replaceAll(";", "%3B")}`).without("token");
+  return new RelayTarget(`${target.path}?${target.query.replaceAll(";", "%3B")}`).without("token");
 }

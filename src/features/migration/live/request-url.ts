@@ -2,7 +2,7 @@
 import { nsPerMs, parseDuration } from "../../../util/duration.ts";
 
 /** An immutable request target. */
-export class Target {
+export class RelayTarget {
   readonly path: string;
   readonly query: string;
   readonly #params: URLSearchParams;
@@ -46,18 +46,18 @@ export class Target {
     return names.some((name) => this.#params.has(name));
   }
 
-  without(...names: string[]): Target {
+  without(...names: string[]): RelayTarget {
     if (!this.has(...names)) return this;
-    const kept = this.query.split("&").filter((part) => !new Target(`?${part}`).has(...names));
-    return new Target(`${this.path}?${kept.join("&")}`);
+    const kept = this.query.split("&").filter((part) => !new RelayTarget(`?${part}`).has(...names));
+    return new RelayTarget(`${this.path}?${kept.join("&")}`);
   }
 
-  with(name: string, value: string): Target {
+  with(name: string, value: string): RelayTarget {
     const { path, query } = this.without(name);
-    return new Target(`${path}?${query}${query === "" ? "" : "&"}${name}=${encodeURIComponent(value)}`);
+    return new RelayTarget(`${path}?${query}${query === "" ? "" : "&"}${name}=${encodeURIComponent(value)}`);
   }
 
-  withWait(ms: number): Target {
+  withWait(ms: number): RelayTarget {
     return this.with("wait", `${Math.max(1, Math.ceil(ms))}ms`);
   }
 }

@@ -24,8 +24,8 @@ import { handOverIfCutOff } from "./hand-over.ts";
 import { MigrationLeader } from "./leader-background.ts";
 import { ConsulMembers } from "./register-members.ts";
 import { Relay } from "./relay-to-consul.ts";
-import { Step, type StepHost } from "./operator-steps.ts";
-import type { Survey } from "./preflight.ts";
+import { OperatorStep, type StepHost } from "./operator-steps.ts";
+import type { ConsulSurvey } from "./preflight.ts";
 import { recordOf, Task } from "./leader-task.ts";
 import { within } from "./waiting.ts";
 
@@ -120,7 +120,7 @@ export class ServerMigration implements MigrationServer, StepHost {
       throw malformedCall();
     if (!Array.isArray(args.ignore)) throw malformedCall();
     const leader = this.#leading;
-    const step = new Step(this, leader.task, args);
+    const step = new OperatorStep(this, leader.task, args);
     this.#runningSteps++;
     try {
       await leader.alone(() => step.run());
@@ -137,7 +137,7 @@ export class ServerMigration implements MigrationServer, StepHost {
     return { ...this.#status(leader), Obstacles, Checks, Keys: keys.length, Locks, HeldMs: step.heldMs };
   }
 
-  survey(task: Task): Promise<Survey> {
+  survey(task: Task): Promise<ConsulSurvey> {
     return this.#leading.survey(task);
   }
 

@@ -6,15 +6,15 @@ import type { KeyFields } from "../../../types/key-fields.ts";
 import type { ConfigEntry, Indexed, KVEntry, Node, Session, UserMap } from "../../../types/records.ts";
 import { equal } from "../../../util/bytes.ts";
 import type { ConsulState } from "../consul/snapshot-to-rows.ts";
-import { liveAgents, MOVED_CHECK, nodeNames, on, type Rows, rowsOf, SERVER_SERVICE } from "./compare-rows.ts";
+import { liveAgents, MOVED_CHECK, nodeNames, on, type RowsByTable, rowsOf, SERVER_SERVICE } from "./compare-rows.ts";
 import type { Task } from "./leader-task.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
 /** The two sides, and the index up to which the store has Consul's writes. */
 interface Sides {
-  readonly theirs: Rows;
-  readonly ours: Rows;
+  readonly theirs: RowsByTable;
+  readonly ours: RowsByTable;
   readonly since: number;
 }
 
@@ -35,7 +35,7 @@ const CLOCK_MARGIN_MS = 60_000;
  */
 export async function strayWrites(
   task: Task,
-  snapshot: Rows,
+  snapshot: RowsByTable,
   { foreignWrites }: ConsulState,
   since: number,
   mirrored: () => ReadonlySet<string>,
@@ -154,8 +154,8 @@ function sessions({ theirs, ours, since }: Sides): string[] {
   return changed(theirs.sessions, lasting, since, name, ({ ID }) => ID);
 }
 
-const serviceName = ({ ID, Node }: Rows["services"][number]): string => `service ${ID} on ${Node}`;
-const checkName = ({ CheckID, Node }: Rows["checks"][number]): string => `check ${CheckID} on ${Node}`;
+const serviceName = ({ ID, Node }: RowsByTable["services"][number]): string => `service ${ID} on ${Node}`;
+const checkName = ({ CheckID, Node }: RowsByTable["checks"][number]): string => `check ${CheckID} on ${Node}`;
 
 /** Only clients write to the nodes that have no agent. */
 function external({ theirs, ours, since }: Sides, agents: ReadonlySet<string>): string[] {
@@ -167,7 +167,7 @@ function external({ theirs, ours, since }: Sides, agents: ReadonlySet<string>): 
   ];
 }
 
-const isClients = ({ CheckID, ServiceID }: Rows["checks"][number]): boolean =>
+const isClients = ({ CheckID, ServiceID }: RowsByTable["checks"][number]): boolean =>
   CheckID !== MOVED_CHECK && CheckID !== SERF_HEALTH && ServiceID !== SERVER_SERVICE;
 
 /** Consul's agents update the checks that they run. Only clients add services and checks, or report to a TTL check. */
@@ -191,7 +191,7 @@ const sorted = (meta: UserMap<string> | null): unknown =>
 function onMovedMachines({ theirs, ours, since }: Sides, nodes: ReadonlySet<string>): string[] {
   /** @param content the fields that every version of Consul stores as it gets them. */
   function disagreeing<T extends Indexed & { Node: string }>(
-    rowsIn: (side: Rows) => readonly T[],
+    rowsIn: (side: RowsByTable) => readonly T[],
     name: (row: T) => string,
     content: (row: T) => unknown[],
   ): string[] {
@@ -241,7 +241,7 @@ function others({ theirs, ours, since }: Sides, wallMs: number): string[] {
   const queries = ours.queries.filter(({ Session }) => Session === "" || alive.has(fold(Session)));
   const tokens = ours.aclTokens.filter(({ ExpirationTime = Infinity }) => ExpirationTime > wallMs + CLOCK_MARGIN_MS);
   // Consul updates the rules of its built-in policies itself, but only clients rename them.
-  const policyName = ({ ID, Name, Description }: Rows["aclPolicies"][number]): string | null => {
+  const policyName = ({ ID, Name, Description }: RowsByTable["aclPolicies"][number]): string | null => {
     if (!ID.startsWith("00000000-")) return `policy ${Name}`;
     const own = ours.aclPolicies.find((policy) => policy.ID === ID && policy.ModifyIndex <= since);
     return own === undefined || (own.Name === Name && own.Description === Description) ? null : `policy ${Name}`;

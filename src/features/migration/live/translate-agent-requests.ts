@@ -21,7 +21,7 @@ import { checkFrom, instancesFrom, register, serviceFrom } from "./catalog-json.
 import { bodyOf, indexOf, jsonOf, putCall } from "./consul-api.ts";
 import { serveEither } from "./agent-front.ts";
 import { MOVED_CHECK } from "./compare-rows.ts";
-import { Target } from "./request-url.ts";
+import { RelayTarget } from "./request-url.ts";
 import * as catalog from "../../../endpoint/catalog.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "Consul's keys have none" }>;
@@ -124,7 +124,7 @@ export async function ownQuery<A, R>(
   const translation = QUERIES.get(endpoint.name);
   if (translation === undefined) return here();
   const { filter, node } = args as { filter?: string; node?: string };
-  let target = new Target(`/v1/${translation.target(args)}`);
+  let target = new RelayTarget(`/v1/${translation.target(args)}`);
   if (filter) target = target.with("filter", filter);
   if (datacenter !== "") target = target.with("dc", datacenter);
   if (read.consistency !== "default") target = target.with(read.consistency, "");

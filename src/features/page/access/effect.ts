@@ -3,7 +3,7 @@ import { FEW_IDENTITIES, identityCount, ManyIdentities } from "../../../acl/many
 import { type ParsedPolicy, parsePolicy } from "../../../acl/policy.ts";
 import { RuleSet, type RuleSettings } from "../../../acl/rule-set.ts";
 import { linkedRoles, ruleSourcesInSteps, type TokenRecords } from "../../../acl/rule-sources.ts";
-import type { AclToken } from "../../../types/acl.ts";
+import type { StoredToken } from "../../../types/acl.ts";
 import type { AclPreview, PermissionChange, PermissionChanges, TokenGroup } from "../../../types/acl-preview.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { permissionChanges, type Side } from "./permission-changes.ts";
@@ -15,7 +15,7 @@ const NAMED_TOKENS_MAX = 3;
 const COMPARED_RULES_MAX = 200_000;
 
 /** What a token's rules come from. */
-export type Grants = TokenRecords["token"];
+export type RuleSources = TokenRecords["token"];
 
 /** The policies and roles of a datacenter, by ID. */
 export interface Records {
@@ -24,14 +24,14 @@ export interface Records {
 }
 
 /** A change of one record. */
-export interface Proposal {
+export interface ProposedEdit {
   readonly before: Records;
   readonly after: Records;
-  concerns(token: AclToken): boolean;
+  concerns(token: StoredToken): boolean;
   /** The grants afterwards of a token that it concerns. Null if the token is deleted. */
-  grantsAfter(token: AclToken): Grants | null;
+  grantsAfter(token: StoredToken): RuleSources | null;
   /** Who stands in if it concerns no token. `before` is null for a token that does not exist yet. */
-  readonly standIn: { readonly before: Grants | null; readonly after: Grants } | null;
+  readonly standIn: { readonly before: RuleSources | null; readonly after: RuleSources } | null;
 }
 
 /** The datacenter whose decisions are predicted. */
@@ -54,7 +54,7 @@ export const noEffect = (): Effect => ({
 });
 
 /** A token that expires, or that only one datacenter knows, cannot be relied on to manage ACLs. */
-const isLasting = ({ Local, ExpirationTime }: AclToken): boolean => !Local && ExpirationTime === undefined;
+const isLasting = ({ Local, ExpirationTime }: StoredToken): boolean => !Local && ExpirationTime === undefined;
 
 const firstOf = (all: readonly PermissionChange[]): PermissionChanges => ({
   Changes: all.slice(0, CHANGES_MAX),
@@ -63,8 +63,8 @@ const firstOf = (all: readonly PermissionChange[]): PermissionChanges => ({
 
 /** @param yours the accessor of the request's token. */
 export function* effectOf(
-  proposal: Proposal,
-  tokens: readonly AclToken[],
+  proposal: ProposedEdit,
+  tokens: readonly StoredToken[],
   yours: string,
   place: DatacenterSettings,
 ): Work<Effect> {
@@ -131,13 +131,13 @@ export function* effectOf(
 
 /** Groups the concerned tokens by their grants. The request's own comes first, so that no limit leaves it out. */
 function* sortOut(
-  proposal: Proposal,
-  tokens: readonly AclToken[],
+  proposal: ProposedEdit,
+  tokens: readonly StoredToken[],
   yours: string,
-): Work<{ alike: AclToken[][]; others: AclToken[] }> {
-  const byGrants = new Map<string, AclToken[]>();
-  const own: AclToken[][] = [];
-  const others: AclToken[] = [];
+): Work<{ alike: StoredToken[][]; others: StoredToken[] }> {
+  const byGrants = new Map<string, StoredToken[]>();
+  const own: StoredToken[][] = [];
+  const others: StoredToken[] = [];
   for (const token of tokens) {
     if (!proposal.concerns(token)) others.push(token);
     else if (token.AccessorID === yours) own.push([token]);
@@ -161,7 +161,7 @@ class Engine {
     this.#place = place;
   }
 
-  *policiesOf(token: Grants | null, records: Records): Work<Policies> {
+  *policiesOf(token: RuleSources | null, records: Records): Work<Policies> {
     if (token === null) return null;
     const roles = (token.Roles ?? []).flatMap(({ ID }) => records.roles.get(ID) ?? []);
     const links = [token, ...roles].flatMap((owner) => owner.Policies ?? []);

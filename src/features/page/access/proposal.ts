@@ -4,14 +4,14 @@ import { grantFields, linkList } from "../../../http/routes/acl-body.ts";
 import { record } from "../../../http/body-decoders.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { AclLink, AclToken } from "../../../types/acl.ts";
+import type { AclLink, StoredToken } from "../../../types/acl.ts";
 import { invalid } from "../../../types/error.ts";
 import { bool, type Decoder, list, string } from "../../../util/decode-json.ts";
 import { quote } from "../../../util/quote.ts";
-import type { Grants, Proposal, Records } from "./effect.ts";
+import type { RuleSources, ProposedEdit, Records } from "./effect.ts";
 
 /** A record as it would be saved, or its deletion. An empty `ID` creates one. An auth method's ID is its name. */
-export interface AclDraft extends Grants {
+export interface AclDraft extends RuleSources {
   Kind: string;
   ID: string;
   Delete: boolean;
@@ -33,7 +33,7 @@ export const draftBody: Decoder<AclDraft> = record({
 });
 
 /** @throws OperationalError `invalid-request` for an unknown kind, or `refused` if a write would refuse the grants. */
-export function proposalOf(state: StateStore, draft: AclDraft): Proposal {
+export function proposalOf(state: StateStore, draft: AclDraft): ProposedEdit {
   const { Kind, Delete } = draft;
   const ID = fold(draft.ID);
   const before: Records = {
@@ -46,7 +46,7 @@ export function proposalOf(state: StateStore, draft: AclDraft): Proposal {
     if (Delete) copy.delete(ID);
     return copy;
   };
-  const linkedBy = (field: "Policies" | "Roles"): Pick<Proposal, "before" | "grantsAfter" | "standIn"> => {
+  const linkedBy = (field: "Policies" | "Roles"): Pick<ProposedEdit, "before" | "grantsAfter" | "standIn"> => {
     const grants = { [field]: [{ ID, Name: "" }] };
     return { before, grantsAfter: (token) => token, standIn: { before: grants, after: grants } };
   };
@@ -77,7 +77,7 @@ export function proposalOf(state: StateStore, draft: AclDraft): Proposal {
     }
     case "auth-method": {
       // Only its deletion touches the tokens that exist.
-      const concerns = ({ AuthMethod }: AclToken): boolean =>
+      const concerns = ({ AuthMethod }: StoredToken): boolean =>
         Delete && AuthMethod !== undefined && fold(AuthMethod) === ID;
       return { before, after: before, concerns, grantsAfter: () => null, standIn: null };
     }

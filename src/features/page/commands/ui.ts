@@ -1,11 +1,11 @@
 // `ui`: opens the web UI, signed in, for any Proconsul or Consul agent.
-import type { Command } from "../../../cli/command.ts";
+import type { CliCommand } from "../../../cli/command.ts";
 import { UsageError } from "../../../cli/command.ts";
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { failed } from "../../../cli/error-text.ts";
 
 /** The `ui` command. */
-export const ui: Command = {
+export const ui: CliCommand = {
   name: "ui",
   synopsis: "Opens the web UI, signed in",
   help: `Serves the web UI on 127.0.0.1 and opens it in a browser, until it is

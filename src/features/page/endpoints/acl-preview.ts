@@ -9,7 +9,7 @@ import { turnsOf } from "../../../host/long-work-turns.ts";
 import { noLeader } from "../../../rpc/errors.ts";
 import { failsIfGone, newRequest, onGoneOf } from "../../../rpc/request.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { AclToken } from "../../../types/acl.ts";
+import type { StoredToken } from "../../../types/acl.ts";
 import type { AclPreview } from "../../../types/acl-preview.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
@@ -35,7 +35,7 @@ export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
       return route.act(newRequest(aclPreview, { draft, secondary: place }, { token, datacenter: primary, source }));
     if (!(await server.reads.isCurrent("default"))) throw noLeader();
     const nowMs = platform.wall();
-    const isValid = ({ Local, ExpirationTime = Infinity }: AclToken): boolean =>
+    const isValid = ({ Local, ExpirationTime = Infinity }: StoredToken): boolean =>
       ExpirationTime > nowMs && !(Local && secondary !== undefined);
     const work = preview(server.state, draft, token, secondary ?? place, isValid);
     const onGone = onGoneOf(request);
@@ -48,7 +48,7 @@ function* preview(
   draft: AclDraft,
   token: string,
   place: DatacenterSettings,
-  isValid: (token: AclToken) => boolean,
+  isValid: (token: StoredToken) => boolean,
 ): Work<AclPreview> {
   const checked = yield* checkRules(draft.Rules);
   if (checked.Problem !== null) return { ...checked, ...noEffect() };

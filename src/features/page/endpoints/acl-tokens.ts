@@ -5,7 +5,7 @@ import { isInReach } from "../../../endpoint/acl/token-reads.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../../endpoint/federation.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
-import type { AclLink, AclToken } from "../../../types/acl.ts";
+import type { AclLink, StoredToken } from "../../../types/acl.ts";
 import type { ListedToken, TokenListing } from "../../../types/acl-preview.ts";
 import { sorted, type Work } from "../../../util/interruptible-work.ts";
 
@@ -34,7 +34,12 @@ export const uiTokens: QueryEndpoint<Args, TokenListing> = {
   key: ({ words, forwarded }) => keyOf("ui.acl-tokens", words, forwarded !== undefined),
 };
 
-function* listing(tokens: readonly AclToken[], args: Args, policies: Names, roles: Names): Work<Shown<TokenListing>> {
+function* listing(
+  tokens: readonly StoredToken[],
+  args: Args,
+  policies: Names,
+  roles: Names,
+): Work<Shown<TokenListing>> {
   const words = [...new Set(args.words.toLowerCase().split(/\s+/))];
   const matching: { order: string; token: ListedToken }[] = [];
   let Total = 0;
@@ -51,7 +56,7 @@ function* listing(tokens: readonly AclToken[], args: Args, policies: Names, role
   return { value: { Tokens, Matching: matching.length, Total }, isFiltered: false };
 }
 
-function listed(token: AclToken, policies: Names, roles: Names): ListedToken {
+function listed(token: StoredToken, policies: Names, roles: Names): ListedToken {
   const current = (names: Names, links: readonly AclLink[] = []): AclLink[] =>
     links.filter(({ ID }) => names.has(ID)).map(({ ID }) => ({ ID, Name: names.get(ID)! }));
   const { AccessorID, Description, Local, AuthMethod } = token;

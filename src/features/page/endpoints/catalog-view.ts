@@ -3,7 +3,7 @@
 import type { Rights } from "../../../acl/rights.ts";
 import { proxied } from "../../../endpoint/api-format.ts";
 import { seesInstance, seesService } from "../../../endpoint/acl-filter.ts";
-import { type InstanceHealth, joined, type Read } from "../../../state/reads/results.ts";
+import { type InstanceHealth, joined, type StoreRead } from "../../../state/reads/results.ts";
 import { keyOf } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { CHECKS_TOPIC } from "../../../state/tables/checks.ts";
@@ -34,14 +34,14 @@ export class CatalogView {
     this.links = links;
   }
 
-  static read(state: StateStore): Read<CatalogView> {
+  static read(state: StateStore): StoreRead<CatalogView> {
     const catalog = state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS);
     const links = GatewayLinks.read(state);
     return joined(new CatalogView(catalog.value, links.value), catalog, links);
   }
 
   /** A view that has at least the instances of these services and their proxies, and depends only on them. */
-  static of(state: StateStore, services: ReadonlySet<string>, links: GatewayLinks): Read<CatalogView> {
+  static of(state: StateStore, services: ReadonlySet<string>, links: GatewayLinks): StoreRead<CatalogView> {
     const names = [...services];
     const count = (name: string): number => 1 + state.countInstances(name, false) + state.countInstances(name, true);
     const isSmall = names.reduce((sum, name) => sum + count(name), 0) <= COLLECTED_MAX;

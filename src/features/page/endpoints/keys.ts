@@ -4,16 +4,16 @@ import { anyToken, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { keep, seesKey, seesTree } from "../../../endpoint/acl-filter.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
 import { keysOf, type OrderedMapView } from "../../../state/storage/ordered-map.ts";
-import type { Lock } from "../../../state/reads/kv.ts";
+import type { LockedKey } from "../../../state/reads/kv.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 
 /** A lock reveals the name of its key, so the token must be allowed to list that name. */
-const visibleLocks = (locks: readonly Lock[], rights: Rights): readonly Lock[] =>
+const visibleLocks = (locks: readonly LockedKey[], rights: Rights): readonly LockedKey[] =>
   keep(locks, ({ Key }) => seesKey(rights, Key) && rights.meets(toList(Key)));
 
 /** All locked keys. */
-export const uiLocks: QueryEndpoint<null, readonly Lock[]> = {
+export const uiLocks: QueryEndpoint<null, readonly LockedKey[]> = {
   kind: "query",
   name: "ui.locks",
   gateway: { route: "/v1/internal/ui/locks" },
@@ -66,7 +66,7 @@ export const uiKeyCounts: QueryEndpoint<null, KeyCounts> = {
 function* counted(
   keys: OrderedMapView<unknown>,
   total: Omit<KeyCounts, "Locks">,
-  locks: readonly Lock[],
+  locks: readonly LockedKey[],
   rights: Rights,
 ): Work<Shown<KeyCounts>> {
   const seesAll = seesTree(rights, "");

@@ -7,7 +7,7 @@ import { keep, seesService } from "../../../endpoint/acl-filter.ts";
 import { itself } from "../../../endpoint/gateway-checks.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { sameData } from "../../../state/deep-equal.ts";
-import { joined, type Read } from "../../../state/reads/results.ts";
+import { joined, type StoreRead } from "../../../state/reads/results.ts";
 import { upstreamNames } from "../../../state/tables/services.ts";
 import type { Intention } from "../../../types/intention.ts";
 import { filtered, type Work } from "../../../util/interruptible-work.ts";
@@ -148,7 +148,7 @@ export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
 interface Mesh {
   readonly view: CatalogView;
   /** By destination. */
-  readonly rules: ReadonlyMap<string, Read<readonly Intention[]>>;
+  readonly rules: ReadonlyMap<string, StoreRead<readonly Intention[]>>;
   readonly protocol: string;
 }
 

@@ -1,12 +1,17 @@
 // The catalog as the web UI watches it: one short row for each node, instance and check. A changed check then costs
 // one small message, instead of its whole node.
-import { type Row, rowOf } from "../../../http/watch/diff.ts";
+import { type WatchRow, rowOf } from "../../../http/watch/diff.ts";
 import type { NodeInfo } from "../endpoints/catalog.ts";
 
 /** Records are immutable, so on a server only changed ones are encoded again. Their text is not kept. */
-const known = new WeakMap<object, Omit<Row, "json">>();
+const known = new WeakMap<object, Omit<WatchRow, "json">>();
 
-function flatRow<R extends { Node: string }>(kind: string, id: string, record: R, fields: readonly (keyof R)[]): Row {
+function flatRow<R extends { Node: string }>(
+  kind: string,
+  id: string,
+  record: R,
+  fields: readonly (keyof R)[],
+): WatchRow {
   const json = (): string => JSON.stringify(Object.fromEntries(fields.map((field) => [field, record[field]])));
   const found = known.get(record);
   if (found !== undefined) return { key: found.key, digest: found.digest, chars: found.chars, json };
@@ -16,7 +21,7 @@ function flatRow<R extends { Node: string }>(kind: string, id: string, record: R
 }
 
 /** The rows of /v1/watch/internal/ui/nodes?flat. */
-export function* flatCatalog(nodes: readonly NodeInfo[]): Generator<Row> {
+export function* flatCatalog(nodes: readonly NodeInfo[]): Generator<WatchRow> {
   for (const { Node, Services, Checks } of nodes) {
     yield flatRow("node", "", Node, ["Node", "Address", "Meta"]);
     for (const each of Services)

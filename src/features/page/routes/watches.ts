@@ -1,19 +1,19 @@
 // /v1/watch/internal/ui: the streams that keep the page up to date.
 import { eachRow, followList, keyedBy } from "../../../http/watch/sources.ts";
-import { type Watch, WATCH_PARAMS } from "../../../http/watch/routes.ts";
-import type { Lock } from "../../../state/reads/kv.ts";
+import { type WatchRoute, WATCH_PARAMS } from "../../../http/watch/routes.ts";
+import type { LockedKey } from "../../../state/reads/kv.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { type ListedService, type NodeInfo, nodeInfoShape, uiNodes, uiServices } from "../endpoints/catalog.ts";
 import { uiLocks } from "../endpoints/keys.ts";
 import { summaryShape } from "../endpoints/service-summary.ts";
 import { flatCatalog } from "./flat-catalog.ts";
 
-const lockRows = keyedBy<Lock>(({ Key }) => Key);
+const lockRows = keyedBy<LockedKey>(({ Key }) => Key);
 const serviceRows = eachRow<ListedService>((service) => [service.Name, stringifyJson(summaryShape(service), false)]);
 const nodeRows = eachRow<NodeInfo>((node) => [node.Node.Node, stringifyJson(nodeInfoShape(node), false)]);
 
 /** The watches that exist for the page. */
-export const pageWatches: readonly Watch[] = [
+export const pageWatches: readonly WatchRoute[] = [
   {
     path: "/v1/watch/internal/ui/locks",
     params: WATCH_PARAMS,

@@ -19,7 +19,7 @@ import {
   SECRET,
   writeAdopted,
 } from "../init/initialize.ts";
-import type { Machine } from "../init/write-init-hcl.ts";
+import type { MachineSettings } from "../init/write-init-hcl.ts";
 import { adoptionNotes, ownWorkNotes } from "./notes.ts";
 import { readOwnFiles } from "./own-files.ts";
 import { replayStored } from "./replay-stored.ts";
@@ -40,7 +40,7 @@ export async function adopt(
   given: GivenNames,
   host: Installer,
   clock: SigningHost,
-): Promise<{ machine: Machine; notes: string[] }> {
+): Promise<{ machine: MachineSettings; notes: string[] }> {
   const { configDir } = request;
   const { dataDir } = request.config;
   const data = await host.openStopped?.(dataDir).catch((error: unknown) => {

@@ -4,7 +4,7 @@ import { GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
 import { policyHash, tokenHash } from "../../../acl/hash.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { AclPolicy, AclToken } from "../../../types/acl.ts";
+import type { AclPolicy, StoredToken } from "../../../types/acl.ts";
 import type { Unindexed } from "../../../types/records.ts";
 import { utf8, uuid } from "../../../util/bytes.ts";
 import type { SigningHost } from "../agent-ca.ts";
@@ -15,7 +15,7 @@ import type { WatchToken } from "./watch-token.ts";
  */
 export interface AdoptedAccess {
   readonly policy: Unindexed<AclPolicy>;
-  readonly token: Unindexed<AclToken>;
+  readonly token: Unindexed<StoredToken>;
 }
 
 interface AdoptedNode {
@@ -70,13 +70,13 @@ function accessBy(
  * The tokens that its adoption gave to a node. The store records no purpose for them, so their description or their
  * policy's tells. A clone has those too, but only the bootstrap makes tokens before the built-in policies.
  */
-export function adoptedTokensOf(state: StateStore, node: string): AclToken[] {
+export function adoptedTokensOf(state: StateStore, node: string): StoredToken[] {
   const namesNode = (record: { readonly Description: string } | null): boolean => {
     const name = DESCRIBED.exec(record?.Description ?? "")?.[1];
     return name !== undefined && fold(name) === fold(node);
   };
   const foundedAt = state.aclPolicy(GLOBAL_MANAGEMENT_ID).value?.CreateIndex ?? 0;
-  const hasItsPolicy = ({ Policies = [] }: AclToken): boolean =>
+  const hasItsPolicy = ({ Policies = [] }: StoredToken): boolean =>
     Policies.some(({ ID }) => namesNode(state.aclPolicy(ID).value));
   const first = state.aclTokens().value.filter(({ Local, CreateIndex }) => Local && CreateIndex < foundedAt);
   return first.filter((token) => namesNode(token) || hasItsPolicy(token));

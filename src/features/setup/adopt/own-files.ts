@@ -6,7 +6,7 @@ import type { Settings } from "../../../config/key-spec.ts";
 import { type ConfigSource, mergeSources } from "../../../config/merge.ts";
 import { some } from "../../../doctor/finding.ts";
 import { AGENT_FILE } from "../init/initialize.ts";
-import { agentFile, type Machine } from "../init/write-init-hcl.ts";
+import { agentFile, type MachineSettings } from "../init/write-init-hcl.ts";
 
 const DECIDED_BY_INIT: Readonly<Record<string, (config: AgentConfig) => unknown>> = {
   data_dir: ({ dataDir }) => dataDir,
@@ -28,7 +28,7 @@ export interface OwnFiles {
 
 /** A `fault` says what is wrong with them. */
 export async function readOwnFiles(
-  machine: Machine,
+  machine: MachineSettings,
   configDir: string,
   host: Installer,
 ): Promise<OwnFiles | { fault: string }> {

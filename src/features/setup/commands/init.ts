@@ -1,5 +1,5 @@
 // `init`: sets this machine up for a secure datacenter. Not in Consul.
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import type { Installer } from "../../../cli/io.ts";
 import { findingTemplate } from "../../../config/address-template/find-address.ts";
 import { privateIpv4 } from "../../../config/address-template/network-interface.ts";
@@ -11,7 +11,7 @@ import { fileText } from "../../../config/file-text.ts";
 import { checkRebuildFlags, rebuildFlags } from "../rebuild/flags.ts";
 import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
 import type { InitRequest } from "../init/initialize.ts";
-import type { Machine } from "../init/write-init-hcl.ts";
+import type { MachineSettings } from "../init/write-init-hcl.ts";
 import { isPasteOver, parseInvitation } from "../invitation-text.ts";
 import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../secrets/variables.ts";
 import { hasWindowsShell, hint } from "../../../cli/shell-hints.ts";
@@ -25,7 +25,7 @@ const PORTS = portFlags();
 const AGENT_FLAGS = ["datacenter", "node", "bind", "advertise", ...PORTS.map(([flag]) => flag)];
 
 /** The command. */
-export const init: Command = {
+export const init: CliCommand = {
   name: "init",
   synopsis: "Sets this machine up for a secure datacenter",
   help: `Creates the keys of a new datacenter, and makes this machine its first server.
@@ -129,7 +129,7 @@ function checkFlags(call: Invocation): void {
 }
 
 /** One way to set the machine up. It prints what it has done. */
-type SetUp = (call: Invocation, request: InitRequest, host: Installer) => Promise<Machine>;
+type SetUp = (call: Invocation, request: InitRequest, host: Installer) => Promise<MachineSettings>;
 
 const tokenFile = ({ dataDir }: AgentConfig): string => `${dataDir}/${FILES.managementToken}`;
 
@@ -171,7 +171,7 @@ const adopting: SetUp = async (call, request, host) => {
   return machine;
 };
 
-function printNextSteps(call: Invocation, { configDir, invitation }: InitRequest, machine: Machine): void {
+function printNextSteps(call: Invocation, { configDir, invitation }: InitRequest, machine: MachineSettings): void {
   const { flags, io } = call;
   const { config, caFile } = machine;
   if (flags.bool("sidecars") && machine.hasMesh !== true)

@@ -1,5 +1,5 @@
 // `invite`: creates, lists and deletes the invitations with which machines join. Not in Consul.
-import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import { columns } from "../../../cli/table.ts";
@@ -12,7 +12,7 @@ const PATH = "operator/invitation";
 const roleOf = ({ Server, Datacenter }: ShownInvitation): string =>
   Datacenter !== "" ? `first server of ${Datacenter}` : Server ? "server" : "client agent";
 
-const create: Command = {
+const create: CliCommand = {
   name: "invite create",
   synopsis: "Creates an invitation",
   help: `Prints an invitation for "proconsul init -join". By default it admits one
@@ -95,7 +95,7 @@ const rowOf = (each: ShownInvitation): string[] =>
       ]
     : [each.ID, `Worker ${each.Datacenter}`, "-", "never", "-", each.Worker];
 
-const list: Command = {
+const list: CliCommand = {
   name: "invite list",
   synopsis: "Lists the invitations, and who used them",
   http: true,
@@ -114,7 +114,7 @@ const list: Command = {
   },
 };
 
-const remove: Command = {
+const remove: CliCommand = {
   name: "invite delete",
   synopsis: "Deletes an invitation",
   operands: "[options] ID",
@@ -131,7 +131,7 @@ const remove: Command = {
 };
 
 /** The group and its commands. */
-export const inviteCommands: readonly Command[] = [
+export const inviteCommands: readonly CliCommand[] = [
   { name: "invite", synopsis: "Invites machines to a secure datacenter" },
   create,
   list,

@@ -1,5 +1,5 @@
 // `lock-out` and `authority`: what to do about a compromised node. Not in Consul.
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
@@ -18,7 +18,7 @@ const FLAGS: readonly FlagSpec[] = [
   formatFlag,
 ];
 
-const lockOut: Command = {
+const lockOut: CliCommand = {
   name: "lock-out",
   synopsis: "Locks out a compromised client agent",
   operands: "[options] NODE",
@@ -37,7 +37,7 @@ see "authority replace".`,
   run: (call) => send(call, { Node: call.operand("NODE"), ReplaceAuthority: false, NewToken: "" }),
 };
 
-const replace: Command = {
+const replace: CliCommand = {
   name: "authority replace",
   synopsis: "Rotates the agent CA, and locks out a compromised server",
   help: `Gives all agents a new agent CA, new certificates and a new gossip key, while
@@ -80,7 +80,7 @@ datacenter or a token needs your help.`,
   },
 };
 
-const show: Command = {
+const show: CliCommand = {
   name: "authority show",
   synopsis: "Prints the certificate of the agent CA",
   help: `After "authority replace", put it wherever the old CA was trusted:
@@ -184,7 +184,7 @@ function linesOf(report: LockOutReport, request: LockOutRequest, tokenFile: stri
 }
 
 /** The commands. */
-export const lockOutCommands: readonly Command[] = [
+export const lockOutCommands: readonly CliCommand[] = [
   lockOut,
   { name: "authority", synopsis: "Shows or rotates the agent CA of a secure datacenter" },
   replace,

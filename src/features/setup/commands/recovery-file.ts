@@ -1,11 +1,11 @@
 // `recovery-file`: saves the keys that `init -rebuild` needs, and reads the backup's from there. Not in Consul.
-import { CliError, type Command, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
 import { parseRecovery } from "../rebuild/recovery-file.ts";
 import type { IssuedRecoveryFile } from "../rebuild/routes.ts";
 
-const save: Command = {
+const save: CliCommand = {
   name: "recovery-file save",
   synopsis: "Saves the keys that are needed to rebuild a secure datacenter",
   operands: "[options] FILE",
@@ -45,7 +45,7 @@ token needs acl:write. "doctor" says when to save it again.`,
   },
 };
 
-const backup: Command = {
+const backup: CliCommand = {
   name: "recovery-file backup",
   synopsis: "Gets the backup block and its key from a recovery file",
   operands: "[options] FILE",
@@ -75,7 +75,7 @@ Put both on each server, and make key_file the key's full path there.
 };
 
 /** The commands. */
-export const recoveryFileCommands: readonly Command[] = [
+export const recoveryFileCommands: readonly CliCommand[] = [
   { name: "recovery-file", synopsis: "Prepares a secure datacenter for disaster recovery" },
   backup,
   save,

@@ -1,8 +1,8 @@
 // `doctor`: says what an experienced operator would find. Not in Consul.
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
-import { judge, type Report } from "../../../doctor/build-report.ts";
+import { judge, type DoctorReport } from "../../../doctor/build-report.ts";
 import { Unknown } from "../../../doctor/facts.ts";
 import { gather, GATHER_MS } from "../../../doctor/gather-facts.ts";
 import { means } from "../../../types/error-phrases.ts";
@@ -15,7 +15,7 @@ const DATA_DIR = "/var/lib/proconsul";
 const LOCAL = /^(?:unix:\/\/.*|(?:https?:\/\/)?(?:127\.0\.0\.1|localhost|\[::1\])?(?::\d+)?\/?)$/;
 
 /** The command. */
-export const doctor: Command = {
+export const doctor: CliCommand = {
   name: "doctor",
   synopsis: "Finds what is unsafe or about to fail, and says how to fix it",
   help: `Checks an agent, its machine and its datacenter. It prints the worst finding
@@ -63,7 +63,7 @@ async function keyOf(call: Invocation): Promise<string | undefined> {
   return call.io.readFile(`${DATA_DIR}/${FILES.settings}`).then(operatorKey, () => undefined);
 }
 
-function print(call: Invocation, { Findings, Unchecked, Passed, Usage }: Report): void {
+function print(call: Invocation, { Findings, Unchecked, Passed, Usage }: DoctorReport): void {
   for (const { Severity, Check, Problem, Remedy, Commands, Otherwise } of Findings) {
     call.printRow(`${Severity.toUpperCase()} ${Check}: ${Problem}`);
     for (const way of [{ Remedy, Commands }, ...(Otherwise ? [Otherwise] : [])]) {

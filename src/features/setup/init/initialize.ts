@@ -8,11 +8,11 @@ import { uuid } from "../../../util/bytes.ts";
 import { loadPki } from "../../ca/pki/index.ts";
 import { checkHolder } from "../../ca/signing-request.ts";
 import { certificateIn, newDatacenterKeys, type SigningHost } from "../agent-ca.ts";
-import { requestFor, type Welcome } from "../join-and-renew-calls.ts";
+import { requestFor, type JoinReply } from "../join-and-renew-calls.ts";
 import { ADOPTING, CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../init-files.ts";
 import type { InvitationText } from "../invitation-text.ts";
 import type { Rebuild } from "../rebuild/rebuilt-store.ts";
-import { agentFile, type Machine } from "./write-init-hcl.ts";
+import { agentFile, type MachineSettings } from "./write-init-hcl.ts";
 import { type JoinClock, pinnedAuthority, welcomeFor, withConfiguredServers } from "./join-by-invitation.ts";
 
 /** The settings, in the configuration directory. */
@@ -24,7 +24,7 @@ export const PUBLIC = 0o644;
 
 /** What to set up. */
 export interface InitRequest extends Pick<
-  Machine,
+  MachineSettings,
   "config" | "ports" | "advertise" | "followsAddress" | "isReadReplica"
 > {
   /** An absolute path, like `config.dataDir`. */
@@ -42,7 +42,7 @@ export async function initialize(
   request: InitRequest,
   host: Installer,
   clock: JoinClock & SigningHost,
-): Promise<Machine> {
+): Promise<MachineSettings> {
   const { config } = request;
   const inData = (name: string): string => `${config.dataDir}/${name}`;
   const isRepeat = await checkUnused(request, host);
@@ -59,7 +59,7 @@ export async function initialize(
   for (const name of Object.values(FILES)) if (name !== FILES.unfinished) await host.remove(inData(name));
   if (isRepeat || rebuilt) await host.seed(config.dataDir, rebuilt?.seed ?? null);
 
-  let welcome: Welcome;
+  let welcome: JoinReply;
   if (rebuilt) {
     ({ welcome } = rebuilt);
     await host.write(first.caFile, certificateIn(rebuilt.authority), PUBLIC);
@@ -90,7 +90,7 @@ export async function makeDirs({ config, configDir }: InitRequest, host: Install
 }
 
 /** A machine as far as the request tells. */
-type FirstMachine = InitRequest & Machine;
+type FirstMachine = InitRequest & MachineSettings;
 
 /** It writes nothing. `asCaller` is the configuration of its agent. @throws OperationalError if that is invalid. */
 export function firstMachine(request: InitRequest, host: Installer): { machine: FirstMachine; asCaller: AgentConfig } {
@@ -108,7 +108,7 @@ export async function writeAdopted(
   registrationToken: string,
   host: Installer,
   clock: SigningHost,
-): Promise<Machine> {
+): Promise<MachineSettings> {
   const welcome = await newKeys(first, host, clock);
   await host.write(`${first.config.dataDir}/${FILES.mayBootstrap}`, registrationToken, SECRET);
   return writeSettings(
@@ -120,11 +120,15 @@ export async function writeAdopted(
   );
 }
 
-const createsDatacenter = ({ invitation }: InitRequest, { datacenter }: Welcome): boolean =>
+const createsDatacenter = ({ invitation }: InitRequest, { datacenter }: JoinReply): boolean =>
   datacenter !== invitation?.datacenter;
 
-/** Makes the keys of a new datacenter, and writes those that a `Welcome` does not hold. */
-async function newKeys({ config, caFile, datacenter }: Machine, host: Installer, clock: SigningHost): Promise<Welcome> {
+/** Makes the keys of a new datacenter, and writes those that a `JoinReply` does not hold. */
+async function newKeys(
+  { config, caFile, datacenter }: MachineSettings,
+  host: Installer,
+  clock: SigningHost,
+): Promise<JoinReply> {
   const { gossipKey, ...server } = await newDatacenterKeys(clock);
   await host.write(caFile, certificateIn(server.authority), PUBLIC);
   await host.write(`${config.dataDir}/${FILES.managementToken}`, `${uuid(clock.random(16))}\n`, SECRET);
@@ -143,15 +147,15 @@ async function newKeys({ config, caFile, datacenter }: Machine, host: Installer,
 /** Writes the secrets, and then init.hcl. */
 export async function writeSettings(
   first: FirstMachine,
-  welcome: Welcome,
+  welcome: JoinReply,
   more: { readonly settings?: object | undefined; readonly tokens?: object },
   host: Installer,
   clock: SigningHost,
-): Promise<Machine> {
+): Promise<MachineSettings> {
   const inData = (name: string): string => `${first.config.dataDir}/${name}`;
   const isFirstServer = createsDatacenter(first, welcome);
   const { server, members, primaryDatacenter } = welcome;
-  const machine: Machine = {
+  const machine: MachineSettings = {
     ...first,
     isServer: server !== null,
     // Only the answer tells what the invitation was for.
@@ -232,7 +236,7 @@ export async function checkUnused(
 }
 
 /** The configuration that the machine's file gives. @throws OperationalError if an agent would refuse it. */
-function checked(machine: Machine, { hostname, interfaces }: Installer): AgentConfig {
+function checked(machine: MachineSettings, { hostname, interfaces }: Installer): AgentConfig {
   const sources = [
     { name: AGENT_FILE, format: "hcl", text: agentFile({ ...machine, followsAddress: false }) } as const,
   ];

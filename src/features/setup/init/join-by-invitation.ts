@@ -8,7 +8,7 @@ import { equal } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { toPem } from "../../ca/pki/encoding.ts";
 import { type CertificateInfo, loadPki } from "../../ca/pki/index.ts";
-import { askToJoin, type Join, type Welcome } from "../join-and-renew-calls.ts";
+import { askToJoin, type Join, type JoinReply } from "../join-and-renew-calls.ts";
 import type { InvitationText } from "../invitation-text.ts";
 
 /** How long to go on while the servers have no leader, or a reply is lost. */
@@ -76,7 +76,7 @@ export async function welcomeFor(
   peers: Peers,
   join: Pick<Join, "node" | "csr">,
   clock: JoinClock,
-): Promise<Welcome> {
+): Promise<JoinReply> {
   for (const untilMs = clock.now() + WAIT_MS_MAX; ; await clock.sleep(PAUSE_MS)) {
     const reasons: string[] = [];
     for (const address of servers) {

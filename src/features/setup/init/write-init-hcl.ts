@@ -10,7 +10,7 @@ interface Block {
 const HTTPS_PORT = 8501;
 
 /** What the file says about a machine. */
-export interface Machine {
+export interface MachineSettings {
   /** The configuration that the flags and the machine's defaults give. */
   readonly config: AgentConfig;
   /** The ports that flags have set, by their keys in `ports`. */
@@ -32,7 +32,7 @@ export interface Machine {
 }
 
 /** The text of the file. */
-export function agentFile(machine: Machine): string {
+export function agentFile(machine: MachineSettings): string {
   const { config, isServer, datacenter, primaryDatacenter, domain, join, joinWan } = machine;
   const settings: Block = {
     datacenter,

@@ -6,11 +6,11 @@ import { decodeReply } from "../../../rpc/envelope.ts";
 import { malformedCall } from "../../../rpc/errors.ts";
 import { ENROLL_PATH } from "../../../rpc/tls-policy.ts";
 import { concat, equal, utf8 } from "../../../util/bytes.ts";
-import { bytes, type Form, record, text } from "../../../util/shape-check.ts";
+import { bytes, type Validator, record, text } from "../../../util/shape-check.ts";
 import { loadPki } from "../../ca/pki/index.ts";
 import type { SignedCertificate } from "../agent-ca.ts";
 import { digestOf } from "../invitation-text.ts";
-import { type Progress, progressForm, type Rotation, rotationForm } from "./rotation.ts";
+import { type RotationProgress, progressForm, type Rotation, rotationForm } from "./rotation.ts";
 
 const MARK = utf8("rotation/1\n");
 const CONTEXT = "rotation";
@@ -20,7 +20,7 @@ const FETCH_MS = 10_000;
 const DIGEST_LENGTH = 32;
 
 /** What a machine says about itself. A server has neither token nor `csr`, and a client agent has no `proof`. */
-export interface Claim {
+export interface MachineClaim {
   readonly token: string;
   /** For its next certificate. */
   readonly csr: string;
@@ -29,9 +29,9 @@ export interface Claim {
 }
 
 /** The signed part of a fetch. */
-export interface Fetch extends Claim {
+export interface FetchClaim extends MachineClaim {
   readonly node: string;
-  readonly progress: Progress;
+  readonly progress: RotationProgress;
   readonly exchangeKey: Uint8Array;
 }
 
@@ -51,7 +51,7 @@ interface SignedFetch {
 }
 
 const signedForm = record<SignedFetch>({ fetch: bytes, signature: text });
-const fetchForm = record<Fetch>({
+const fetchForm = record<FetchClaim>({
   node: text,
   progress: progressForm,
   exchangeKey: bytes,
@@ -67,7 +67,7 @@ export const catchUpIn = (call: Uint8Array): Uint8Array | null =>
 /** What the member tag and the roster hold of a public machine key. */
 export const machineKeyDigest = (publicKey: string): string => digestOf(utf8(publicKey)).slice(0, DIGEST_LENGTH);
 
-function decoded<T>(encoded: Uint8Array, form: Form<T>): T {
+function decoded<T>(encoded: Uint8Array, form: Validator<T>): T {
   try {
     const value = decode(encoded) as T;
     if (form(value) === null) return value;
@@ -81,7 +81,7 @@ const call = async (peers: Peers, address: string, body: Uint8Array, timeoutMs: 
   decodeReply(await peers.call(address, ENROLL_PATH, concat([MARK, body]), timeoutMs));
 
 /** Asks how far a server is. @throws OperationalError */
-export const askProgress = async (peers: Peers, address: string): Promise<Progress> =>
+export const askProgress = async (peers: Peers, address: string): Promise<RotationProgress> =>
   decoded(await call(peers, address, new Uint8Array(0), PROGRESS_MS), progressForm);
 
 /** Fetches a server's rotation. @param machineKey the private key @throws OperationalError */
@@ -89,7 +89,7 @@ export async function askRotation(
   peers: Peers,
   address: string,
   machineKey: string,
-  asked: Omit<Fetch, "exchangeKey">,
+  asked: Omit<FetchClaim, "exchangeKey">,
 ): Promise<Parcel> {
   const pki = await loadPki();
   const exchange = await pki.startExchange();
@@ -107,13 +107,13 @@ interface Wrapped {
 }
 
 /** Reads a fetch. Nothing in it counts until its signature is checked against `digest`. @throws OperationalError */
-export function readFetch(body: Uint8Array): Fetch & { readonly signature: string; readonly digest: string } {
+export function readFetch(body: Uint8Array): FetchClaim & { readonly signature: string; readonly digest: string } {
   const { fetch, signature } = decoded(body, signedForm);
   return { ...decoded(fetch, fetchForm), signature, digest: digestOf(fetch) };
 }
 
 /** Encrypts the reply to a fetch. @throws OperationalError if the caller's key is invalid. */
-export async function wrapParcel({ exchangeKey }: Fetch, parcel: Parcel): Promise<Wrapped> {
+export async function wrapParcel({ exchangeKey }: FetchClaim, parcel: Parcel): Promise<Wrapped> {
   const pki = await loadPki();
   const exchange = await pki.startExchange();
   const wrapped = await pki.wrap(await exchange.secretWith(exchangeKey), CONTEXT, encode(parcel));

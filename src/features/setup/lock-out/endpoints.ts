@@ -6,7 +6,7 @@ import type { LockOutFacts } from "../../../doctor/facts.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 import { invalid, OperationalError } from "../../../types/error.ts";
 import type { LockOutReport, LockOutRequest, MissedAgent } from "../../../types/lock-out.ts";
-import type { Excluded, Progress, Rotation } from "./rotation.ts";
+import type { Excluded, RotationProgress, Rotation } from "./rotation.ts";
 
 /** Enough for 5,000 agents, of which a hundred do not answer. */
 const STEP_MS = 300_000;
@@ -20,23 +20,23 @@ export interface Tally {
 }
 
 /** Names the server that has a rotation. */
-export interface Notice {
+export interface RotationNotice {
   readonly address: string;
-  readonly progress: Progress;
+  readonly progress: RotationProgress;
 }
 
 /** What every agent from `init` can do. */
 export interface Follower {
   /** The CA's certificate. */
   authority(): string;
-  notice(notice: Notice): Promise<void>;
+  notice(notice: RotationNotice): Promise<void>;
   /** Null before the first lock-out. */
   facts(): LockOutFacts | null;
 }
 
 /** What a server from `init` can do. */
 export interface Rotator {
-  survey(excluded: Excluded): Tally & { progress: Progress };
+  survey(excluded: Excluded): Tally & { progress: RotationProgress };
   step(rotation: Rotation, token: TokenSecret): Promise<Tally>;
   lockOut(request: LockOutRequest, token: TokenSecret): Promise<LockOutReport>;
 }
@@ -79,7 +79,7 @@ export const authorityRead: AgentAction<null, { Certificate: string }> = {
 };
 
 /** Tells a member to fetch a rotation. It needs no token, since the member fetches only from a verified server. */
-export const rotationNotice: AgentAction<Notice, void> = {
+export const rotationNotice: AgentAction<RotationNotice, void> = {
   ...LOCAL_WRITE,
   name: "rotation.notice",
   needs: noToken,

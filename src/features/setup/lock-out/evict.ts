@@ -7,7 +7,7 @@ import { catalogDeregister } from "../../../endpoint/catalog.ts";
 import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
 import { raftRemovePeer, raftTransferLeader } from "../../../endpoint/operator.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
-import type { AclToken } from "../../../types/acl.ts";
+import type { StoredToken } from "../../../types/acl.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { NodeService } from "../../../types/records.ts";
 import { messageOf } from "../../../util/error-reason.ts";
@@ -24,9 +24,9 @@ const TOKENS_PER_TURN = 200;
 
 /** The tokens and invitations that an attacker could still use. */
 export interface ExposedCredentials {
-  readonly tokens: readonly AclToken[];
+  readonly tokens: readonly StoredToken[];
   /** Deleting these would stop other datacenters. */
-  readonly open: readonly AclToken[];
+  readonly open: readonly StoredToken[];
   readonly invitations: readonly string[];
 }
 
@@ -49,8 +49,8 @@ export async function exposedCredentialsOf(
   const all = server.state.aclTokens().value;
   const spared = new Set([...replicationTokens(server.state), ...reported]);
   for (const { AccessorID } of workerTokens(server.state)) spared.delete(AccessorID);
-  const isReplicationToken = ({ AccessorID }: AclToken): boolean => spared.has(AccessorID);
-  const isOnlyFor = ({ NodeIdentities: own = [] }: AclToken): boolean =>
+  const isReplicationToken = ({ AccessorID }: StoredToken): boolean => spared.has(AccessorID);
+  const isOnlyFor = ({ NodeIdentities: own = [] }: StoredToken): boolean =>
     own.length > 0 && own.every(({ NodeName, Datacenter }) => Datacenter === datacenter && isAmong(nodes, NodeName));
   const own = [
     ...nodes.flatMap((node) => machineTokensOf(server.state, node, datacenter)),
@@ -85,8 +85,8 @@ export const withWorkers = ({ server }: Agent, exposed: ExposedCredentials): Exp
 });
 
 /** The tokens that can read the gossip key, or make an invitation. */
-async function revealingKeys({ resolver, timers }: Agent, tokens: readonly AclToken[]): Promise<AclToken[]> {
-  const found: AclToken[] = [];
+async function revealingKeys({ resolver, timers }: Agent, tokens: readonly StoredToken[]): Promise<StoredToken[]> {
+  const found: StoredToken[] = [];
   for (const [at, token] of tokens.entries()) {
     if (at % TOKENS_PER_TURN === 0) await timers.sleep(0);
     if (token.AccessorID === ANONYMOUS_ACCESSOR_ID) continue;

@@ -12,8 +12,8 @@ import { loadPki } from "../../ca/pki/index.ts";
 import type { SignedCertificate } from "../agent-ca.ts";
 import { FILES, parseOwn, readOwn } from "../init-files.ts";
 import { openTokens } from "../machine-tokens.ts";
-import { askProgress, askRotation, type Claim, machineKeyDigest } from "./catch-up-calls.ts";
-import { type Follower, followers, type Notice } from "./endpoints.ts";
+import { askProgress, askRotation, type MachineClaim, machineKeyDigest } from "./catch-up-calls.ts";
+import { type Follower, followers, type RotationNotice } from "./endpoints.ts";
 import {
   hasDropped,
   identityOf,
@@ -23,7 +23,7 @@ import {
   MACHINE_KEY_TAG,
   overtaken,
   PHASE,
-  type Progress,
+  type RotationProgress,
   progressForm,
   progressOf,
   type Rotation,
@@ -49,12 +49,12 @@ export interface RotationRole {
   /** The certificate of the CA before the first rotation. */
   authority(): string;
   /** Its claim for one fetch, and what keeps the certificate in the reply. */
-  claim(): Promise<{ claim: Claim; keep?(certificate: SignedCertificate): Promise<void> }>;
+  claim(): Promise<{ claim: MachineClaim; keep?(certificate: SignedCertificate): Promise<void> }>;
   /** Does the role's share of a phase. It is repeated after a restart. */
   apply?(rotation: Rotation): Promise<void>;
 }
 
-const noticeForm = record<Notice>({ address: text, progress: progressForm });
+const noticeForm = record<RotationNotice>({ address: text, progress: progressForm });
 
 /** The rotation of one agent. */
 export class RotationKeeper implements Part, Follower {
@@ -77,7 +77,7 @@ export class RotationKeeper implements Part, Follower {
     return this.#rotation;
   }
 
-  get progress(): Progress {
+  get progress(): RotationProgress {
     return progressOf(this.#rotation);
   }
 
@@ -136,7 +136,7 @@ export class RotationKeeper implements Part, Follower {
     };
   }
 
-  async notice(notice: Notice): Promise<void> {
+  async notice(notice: RotationNotice): Promise<void> {
     if (noticeForm(notice) !== null) throw malformedCall();
     await this.#fetch(notice.address, notice.progress);
     if (this.progress.id !== notice.progress.id) throw overtaken();
@@ -158,7 +158,7 @@ export class RotationKeeper implements Part, Follower {
   }
 
   /** Fetches a server's rotation, unless this agent has reached `wanted`. @throws OperationalError */
-  #fetch(address: string, wanted: Progress): Promise<void> {
+  #fetch(address: string, wanted: RotationProgress): Promise<void> {
     return this.#inTurn(async () => {
       const { config, platform, lan } = this.#agent;
       if (!isAfter(wanted, this.progress)) return;

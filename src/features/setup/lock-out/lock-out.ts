@@ -7,7 +7,7 @@ import { some } from "../../../doctor/finding.ts";
 import type { ActionEndpoint } from "../../../rpc/action.ts";
 import { authorize } from "../../../agent/actions/action.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
-import type { AclToken } from "../../../types/acl.ts";
+import type { StoredToken } from "../../../types/acl.ts";
 import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/lock-out.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
@@ -40,7 +40,7 @@ const WORKER_CUT_OFF =
   "this Worker is cut off, and the old tokens still work there. Replace its PROCONSUL_TOKEN, delete its other local " +
   "tokens and its auth methods, invite it again, and then look for such tokens once more";
 
-const named = ({ AccessorID, Description }: AclToken): NamedToken => ({ AccessorID, Description });
+const named = ({ AccessorID, Description }: StoredToken): NamedToken => ({ AccessorID, Description });
 
 /** The end of the last lock-out that each agent was asked for. */
 const queues = new WeakMap<object, Promise<unknown>>();

@@ -6,7 +6,7 @@ import type { AgentTrust } from "../../../platform.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { hex, utf8 } from "../../../util/bytes.ts";
-import { flag, type Form, integer, list, nullable, number, record, text } from "../../../util/shape-check.ts";
+import { flag, type Validator, integer, list, nullable, number, record, text } from "../../../util/shape-check.ts";
 
 /** No agent starts a phase before all others were asked to finish the one before. So no call fails. */
 export const PHASE = {
@@ -28,7 +28,7 @@ export const MACHINE_KEY_TAG = "machine_key";
 export const identityOf = (tags: Tags): string => tags[MACHINE_KEY_TAG] ?? tags.id ?? "";
 
 /** How far an agent is. It is no secret. */
-export interface Progress {
+export interface RotationProgress {
   /** Counts the rotations. */
   readonly generation: number;
   /** Decides between two rotations that started at the same time. */
@@ -48,7 +48,7 @@ export interface Listed {
 }
 
 /** What every agent keeps. CAs are certificates in PEM. */
-export interface Rotation extends Progress {
+export interface Rotation extends RotationProgress {
   /** The datacenter in which it started, and the nodes that it locks out there. */
   readonly datacenter: string;
   readonly nodes: readonly string[];
@@ -77,10 +77,10 @@ export interface Rotation extends Progress {
 export type Excluded = Pick<Rotation, "datacenter" | "nodes">;
 
 const progressFields = { generation: integer, id: text, phase: integer };
-/** Checks a `Progress` from another agent. */
-export const progressForm: Form<Progress> = record<Progress>(progressFields);
+/** Checks a `RotationProgress` from another agent. */
+export const progressForm: Validator<RotationProgress> = record<RotationProgress>(progressFields);
 /** Checks a `Rotation` from another agent, or from the disk. */
-export const rotationForm: Form<Rotation> = record<Rotation>({
+export const rotationForm: Validator<Rotation> = record<Rotation>({
   ...progressFields,
   datacenter: text,
   nodes: list(text),
@@ -100,7 +100,7 @@ export const rotationForm: Form<Rotation> = record<Rotation>({
 });
 
 /** Leaves out the secrets. Without a rotation, an agent is done with generation 0. */
-export function progressOf(rotation: Progress | null): Progress {
+export function progressOf(rotation: RotationProgress | null): RotationProgress {
   const { generation = 0, id = "", phase = PHASE.done } = rotation ?? {};
   return { generation, id, phase };
 }
@@ -112,11 +112,11 @@ export const withRoster = (rotation: Rotation, roster: readonly Listed[]): Rotat
 });
 
 /** True if `a` comes later than `b`. */
-export const isAfter = (a: Progress, b: Progress): boolean =>
+export const isAfter = (a: RotationProgress, b: RotationProgress): boolean =>
   a.generation !== b.generation ? a.generation > b.generation : a.id !== b.id ? a.id > b.id : a.phase > b.phase;
 
 /** True once an agent of this role refuses the old key and the old certificates. */
-export const hasDropped = ({ phase }: Progress, isServer: boolean): boolean =>
+export const hasDropped = ({ phase }: RotationProgress, isServer: boolean): boolean =>
   phase >= (isServer ? PHASE.serversDrop : PHASE.clientsDrop);
 
 /** Whom an agent trusts in the rotation's phase. */
@@ -142,7 +142,7 @@ export const earlierFor = ({ since }: Listed, { earlier }: NonNullable<Rotation[
   earlier.flatMap(({ secret, generation }) => (generation >= since ? [secret] : []));
 
 /** Why `keyring` and invitations must wait, or null. They would give away the new key. */
-export const whyClosed = (rotation: Progress | null): string | null =>
+export const whyClosed = (rotation: RotationProgress | null): string | null =>
   progressOf(rotation).phase === PHASE.done
     ? null
     : 'A lock-out has not finished. Wait for it, or repeat its command: "proconsul doctor" shows the command';

@@ -23,7 +23,7 @@ import {
   MACHINE_KEY_TAG,
   overtaken,
   PHASE,
-  type Progress,
+  type RotationProgress,
   progressOf,
   type Rotation,
   rotationForm,
@@ -37,7 +37,11 @@ const ROSTER_MAX = 20_000;
 const excludedForm = record<Excluded>({ datacenter: text, nodes: list(text) });
 
 /** See `rotationSurvey`. */
-export function survey(agent: Agent, keeper: RotationKeeper, excluded: Excluded): Tally & { progress: Progress } {
+export function survey(
+  agent: Agent,
+  keeper: RotationKeeper,
+  excluded: Excluded,
+): Tally & { progress: RotationProgress } {
   if (excludedForm(excluded) !== null) throw malformedCall();
   const members = membersOf(agent, excluded);
   const missed = members.flatMap((member) => absence(agent, member) ?? []);
@@ -113,7 +117,11 @@ function absence({ datacenter }: Agent, { name, status, tags }: MemberView): Mis
   return { Node: name, Datacenter: datacenter, Reason, Running, Recovers };
 }
 
-async function notify(agent: Agent, members: readonly MemberView[], progress: Progress): Promise<MissedAgent[]> {
+async function notify(
+  agent: Agent,
+  members: readonly MemberView[],
+  progress: RotationProgress,
+): Promise<MissedAgent[]> {
   const { config, network, datacenter } = agent;
   const request = newRequest(rotationNotice, { address: serverAddress(config), progress }, askedBy(""));
   const missed: MissedAgent[] = [];

@@ -8,13 +8,13 @@ import { AgentAuthority } from "../agent-ca.ts";
 import { workerTokens } from "../machine-tokens.ts";
 import { ANSWERS_HEADER, TUNNEL_PATH } from "../worker/invitation.ts";
 import { keyHeaders } from "../worker/tunnel-messages.ts";
-import type { Recovery } from "./recovery-file.ts";
+import type { RecoveryFileContents } from "./recovery-file.ts";
 
 const ASK_MS = 10_000;
 
 /** Says how it is known that the original runs. Null only means that nobody said so. */
 export async function findOriginal(
-  { datacenter, authority }: Recovery,
+  { datacenter, authority }: RecoveryFileContents,
   store: StateStore,
   host: Installer,
   io: CliIo,

@@ -7,14 +7,20 @@ import { continuousBackups } from "../../backup/status.ts";
 import { conflict } from "../lock-out/rotation.ts";
 import type { Signer } from "../lock-out/signer.ts";
 import { secretsInUse } from "../secrets/secrets-in-use.ts";
-import { changesBetween, fingerprintOf, formatRecovery, losesBackup, type Recovery } from "./recovery-file.ts";
+import {
+  changesBetween,
+  fingerprintOf,
+  formatRecovery,
+  losesBackup,
+  type RecoveryFileContents,
+} from "./recovery-file.ts";
 import type { RecoveryIssuer } from "./routes.ts";
 import { savedMark } from "./saved-mark.ts";
 
 const PORTS_MAX = 16;
 const WAN_SERVERS_MAX = 16;
 
-function recoveryOf(agent: Agent, signer: Signer): Recovery {
+function recoveryOf(agent: Agent, signer: Signer): RecoveryFileContents {
   const { config, platform, server, encryption, lan, wan, serverRole, datacenter } = agent;
   const { backup } = config;
   const { isPrimary, primary } = server.federation;

@@ -14,7 +14,7 @@ import { Archive } from "../../backup/archive/archive-and-encryption.ts";
 import { survey } from "../../backup/archive/list-contents.ts";
 import { INDEX_MARGIN, indexAfterRestore, stateToRestore } from "../../backup/archive/state-for-restore.ts";
 import { confirmHash, replayAsked } from "../../backup/commands/replay.ts";
-import { changesBetween, fingerprintOf, parseRecovery, type Recovery } from "./recovery-file.ts";
+import { changesBetween, fingerprintOf, parseRecovery, type RecoveryFileContents } from "./recovery-file.ts";
 import type { Rebuild } from "./rebuilt-store.ts";
 import { savedMark } from "./saved-mark.ts";
 
@@ -37,7 +37,7 @@ export async function readRebuild(call: Invocation): Promise<Rebuild> {
   return { recovery, fingerprint: fingerprintOf(saved), ...read };
 }
 
-function movedBackup({ backup }: Recovery, to: string): Recovery["backup"] {
+function movedBackup({ backup }: RecoveryFileContents, to: string): RecoveryFileContents["backup"] {
   const settings = backup?.settings ?? { every: "10s", snapshot_every: "1d", keep: "30d", verify: "on" };
   return { settings: { ...settings, to }, keys: backup?.keys ?? [] };
 }
@@ -60,7 +60,7 @@ async function fromSnapshot({ flags, io }: Invocation): Promise<Pick<Rebuild, "s
 
 async function fromArchive(
   call: Invocation,
-  { backup, datacenter }: Recovery,
+  { backup, datacenter }: RecoveryFileContents,
 ): Promise<Pick<Rebuild, "store" | "index" | "isStillWritten">> {
   if (backup === null)
     throw new UsageError("The recovery file names no continuous backup: pass -snapshot=FILE, or -from=URL");
@@ -108,7 +108,7 @@ function withoutAcls({ flags }: Invocation, datacenter: string): string {
   );
 }
 
-function check(call: Invocation, recovery: Recovery, store: StateStore): void {
+function check(call: Invocation, recovery: RecoveryFileContents, store: StateStore): void {
   const { datacenter, foundedMs, savedMs } = recovery;
   const mark = savedMark(store, datacenter);
   const changed = mark === null ? [] : changesBetween(mark.fingerprint, fingerprintOf(recovery));

@@ -3,12 +3,12 @@ import type { ServerSeed } from "../../../cli/io.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import type { SigningHost } from "../agent-ca.ts";
 import { FILES } from "../init-files.ts";
-import type { Welcome } from "../join-and-renew-calls.ts";
+import type { JoinReply } from "../join-and-renew-calls.ts";
 import { type Rebuild, rebuiltStore } from "./rebuilt-store.ts";
 
 /** Everything that a rebuilt server gets. */
 export interface RebuiltFiles {
-  readonly welcome: Welcome;
+  readonly welcome: JoinReply;
   readonly authority: string;
   readonly seed: ServerSeed;
   /** More secret settings. A URL may hold a password. */

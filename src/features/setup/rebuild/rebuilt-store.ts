@@ -14,11 +14,11 @@ import { quote } from "../../../util/quote.ts";
 import { stateToRestore } from "../../backup/archive/state-for-restore.ts";
 import type { SigningHost } from "../agent-ca.ts";
 import { newToken, workerTokens } from "../machine-tokens.ts";
-import type { Recovery } from "./recovery-file.ts";
+import type { RecoveryFileContents } from "./recovery-file.ts";
 
 /** What a datacenter is rebuilt from. */
 export interface Rebuild {
-  readonly recovery: Recovery;
+  readonly recovery: RecoveryFileContents;
   /** That of the file as it was saved, whatever flags have changed. */
   readonly fingerprint: string;
   readonly store: StateStore;

@@ -8,7 +8,7 @@ import { flag, list, nullable, number, record, text as string } from "../../../u
 import { type Rotation, rotationForm } from "../lock-out/rotation.ts";
 
 /** What the file says. */
-export interface Recovery {
+export interface RecoveryFileContents {
   readonly datacenter: string;
   readonly primaryDatacenter: string;
   readonly domain: string;
@@ -41,7 +41,7 @@ const END = "-----END PROCONSUL RECOVERY FILE-----";
 /** Editors may turn the dashes into others. */
 const ARMOURED = /BEGINPROCONSULRECOVERYFILE[^A-Za-z\d+/]*([A-Za-z\d+/=]*)/i;
 
-const form = record<Recovery>({
+const form = record<RecoveryFileContents>({
   datacenter: string,
   primaryDatacenter: string,
   domain: string,
@@ -67,7 +67,7 @@ const form = record<Recovery>({
 const checksumOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarray(0, CHECKSUM_BYTES);
 
 /** The text of the file. */
-export function formatRecovery(recovery: Recovery): string {
+export function formatRecovery(recovery: RecoveryFileContents): string {
   const body = concat([Uint8Array.of(VERSION), utf8(JSON.stringify(recovery))]);
   return [
     `The keys of datacenter ${recovery.datacenter}, saved ${new Date(recovery.savedMs).toISOString()}.`,
@@ -79,7 +79,7 @@ export function formatRecovery(recovery: Recovery): string {
 }
 
 /** Ignores other text around it, spaces and quoting. @throws OperationalError, which never shows the text. */
-export function parseRecovery(given: string): Recovery {
+export function parseRecovery(given: string): RecoveryFileContents {
   const [, encoded] = ARMOURED.exec(given.replaceAll(/[\s>"\u200b]/g, "")) ?? [];
   if (encoded === undefined)
     throw invalid(`This is not a file from "proconsul recovery-file save", which has the line ${BEGIN}`);
@@ -93,13 +93,13 @@ export function parseRecovery(given: string): Recovery {
   const body = bytes.subarray(0, -CHECKSUM_BYTES);
   if (!equal(checksumOf(body), bytes.subarray(-CHECKSUM_BYTES))) throw damaged;
   if (body[0] !== VERSION) throw invalid("This recovery file comes from a newer version: upgrade this program");
-  const recovery = JSON.parse(text(body.subarray(1))) as Recovery;
+  const recovery = JSON.parse(text(body.subarray(1))) as RecoveryFileContents;
   if (form(recovery) !== null) throw damaged;
   return recovery;
 }
 
 /** The parts without which a rebuild would fail, by their names in messages. */
-const ESSENTIALS: Readonly<Record<string, (recovery: Recovery) => unknown>> = {
+const ESSENTIALS: Readonly<Record<string, (recovery: RecoveryFileContents) => unknown>> = {
   "the agent CA": ({ authority }) => authority.trim(),
   "the gossip key": ({ gossipKey }) => gossipKey,
   "the CA's secret": ({ caSecrets }) => caSecrets.toSorted(),
@@ -110,7 +110,7 @@ const ESSENTIALS: Readonly<Record<string, (recovery: Recovery) => unknown>> = {
 };
 
 /** A short digest of each essential part. They are keyed, because a URL may hold a weak password. */
-export const fingerprintOf = (recovery: Recovery): string =>
+export const fingerprintOf = (recovery: RecoveryFileContents): string =>
   Object.values(ESSENTIALS)
     .map((part) => hex(sha256(utf8(JSON.stringify([recovery.caSecrets.toSorted()[0], part(recovery)])))).slice(0, 8))
     .join("-");
@@ -123,8 +123,8 @@ export function changesBetween(a: string, b: string): string[] {
 }
 
 /** True if the file with that fingerprint has a backup, or a key, that `recovery` lacks. */
-export function losesBackup(saved: string, recovery: Recovery): boolean {
-  const differs = (part: string, backup: Recovery["backup"]): boolean =>
+export function losesBackup(saved: string, recovery: RecoveryFileContents): boolean {
+  const differs = (part: string, backup: RecoveryFileContents["backup"]): boolean =>
     changesBetween(saved, fingerprintOf({ ...recovery, backup })).includes(part);
   const { backup } = recovery;
   if (backup === null) return differs("the backup's URL", null);

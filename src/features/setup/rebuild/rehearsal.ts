@@ -7,7 +7,7 @@ import { outsideLinksOf } from "../../../state/outside-links.ts";
 import { findOriginal } from "./find-original.ts";
 import { readRebuild } from "./read-backup.ts";
 import type { Rebuild } from "./rebuilt-store.ts";
-import { fingerprintOf, type Recovery } from "./recovery-file.ts";
+import { fingerprintOf, type RecoveryFileContents } from "./recovery-file.ts";
 
 /** A rebuild, and what to tell the operator once it is done. */
 export interface RebuildPlan {
@@ -53,7 +53,7 @@ const TAKES_OVER =
   "If this is only a test, do not start it: empty both directories, and rebuild with -rehearse.";
 
 /** It names every field, so that a new one does not compile until it is decided here. */
-const withoutLinks = (recovery: Recovery): Recovery => ({
+const withoutLinks = (recovery: RecoveryFileContents): RecoveryFileContents => ({
   datacenter: recovery.datacenter,
   primaryDatacenter: recovery.primaryDatacenter,
   domain: recovery.domain,

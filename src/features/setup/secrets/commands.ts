@@ -1,9 +1,9 @@
 // `secrets`: writes the files from which agents set themselves up. Not in Consul.
 import { GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
 import type { Installer } from "../../../cli/io.ts";
-import type { AclToken } from "../../../types/acl.ts";
+import type { StoredToken } from "../../../types/acl.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { newDatacenterKeys } from "../agent-ca.ts";
 import { DATACENTER_NAME, DATACENTER_NAME_RULE, FILES } from "../init-files.ts";
@@ -20,7 +20,7 @@ const USES = {
   "agent-ca.pem": "for apps, which verify the servers with it",
 } as const;
 
-const create: Command = {
+const create: CliCommand = {
   name: "secrets create",
   synopsis: "Makes the secrets of a new datacenter",
   operands: "[options] FOLDER",
@@ -53,7 +53,7 @@ gossip encryption and mutual TLS:
   },
 };
 
-const save: Command = {
+const save: CliCommand = {
   name: "secrets save",
   synopsis: "Writes the current secrets of a running datacenter",
   operands: "[options] FOLDER",
@@ -70,7 +70,7 @@ It also works in a datacenter from "init".`,
     const { host, folder, present } = await folderOf(call);
     const { transport } = await call.client();
     const { value: token } = await attempt("Failed to read the token", () =>
-      transport.read<AclToken>("acl/token/self"),
+      transport.read<StoredToken>("acl/token/self"),
     );
     // If every disk is lost, it becomes the management token of the new datacenter.
     if (token.ExpirationTime !== undefined || !token.Policies?.some(({ ID }) => ID === GLOBAL_MANAGEMENT_ID))
@@ -127,7 +127,7 @@ async function write(
 }
 
 /** The group and its commands. */
-export const secretsCommands: readonly Command[] = [
+export const secretsCommands: readonly CliCommand[] = [
   { name: "secrets", synopsis: "Writes the secrets from which a secure datacenter forms by itself" },
   create,
   save,

@@ -9,19 +9,19 @@ import { flag, integer, list, nullable, number, record, text as string } from ".
 import { certificateIn, derOf } from "../agent-ca.ts";
 import { bytesOf, CHECKSUM_BYTES, checksumOf, digestOf, type InvitationText, unwrapped } from "../invitation-text.ts";
 import { progressOf, rotationForm, withRoster } from "../lock-out/rotation.ts";
-import type { Recovery } from "../rebuild/recovery-file.ts";
+import type { RecoveryFileContents } from "../rebuild/recovery-file.ts";
 import { SECRET_VARIABLE } from "./variables.ts";
 
 type ServerKeys = Pick<
-  Recovery,
+  RecoveryFileContents,
   "primaryDatacenter" | "authority" | "rotation" | "gossipKey" | "caSecrets" | "hasMesh" | "grpcPort"
 >;
 
 /** What the secrets of a datacenter are made from. */
-export type DatacenterKeys = ServerKeys & Pick<Recovery, "datacenter" | "domain">;
+export type DatacenterKeys = ServerKeys & Pick<RecoveryFileContents, "datacenter" | "domain">;
 
 /** What a secret says. */
-export interface Secret {
+export interface SetupSecret {
   readonly datacenter: string;
   readonly domain: string;
   /** How many lock-outs and rotations came before it. */
@@ -41,7 +41,7 @@ const COMMENT = /^[ \t]*#.*/gm;
 const BEFORE = new RegExp(`^[^]*?${SECRET_VARIABLE}[ \\t]*=`);
 const AFTER = /\n[ \t]*(?:export +)?\w+=[^]*/;
 
-const form = record<Secret>({
+const form = record<SetupSecret>({
   datacenter: string,
   domain: string,
   generation: integer,
@@ -66,7 +66,7 @@ export const joinKeyOf = (authority: string, datacenter: string, generation: num
   hmac(sha256, utf8(authority), utf8(`join ${datacenter} ${generation}`));
 
 /** @param managementToken for a datacenter that the servers form from nothing */
-export function secretsOf(keys: DatacenterKeys, managementToken: string): Record<"server" | "client", Secret> {
+export function secretsOf(keys: DatacenterKeys, managementToken: string): Record<"server" | "client", SetupSecret> {
   const { datacenter, domain, primaryDatacenter, authority, gossipKey, caSecrets, hasMesh, grpcPort } = keys;
   const { generation } = progressOf(keys.rotation);
   const joinKey = encodeBase64Url(joinKeyOf(authority, datacenter, generation));
@@ -78,24 +78,24 @@ export function secretsOf(keys: DatacenterKeys, managementToken: string): Record
 }
 
 /** Changes with every key that a new agent needs. It is no secret. */
-export const digestOfSecret = ({ joinKey, server }: Secret): string =>
+export const digestOfSecret = ({ joinKey, server }: SetupSecret): string =>
   digestOf(utf8(JSON.stringify([joinKey, server?.gossipKey, server?.caSecrets.toSorted()]))).slice(0, DIGEST_DIGITS);
 
 /** A client agent joins as with an invitation that names no servers. */
-export function asInvitation({ certificate, joinKey, datacenter, domain }: Secret): InvitationText {
+export function asInvitation({ certificate, joinKey, datacenter, domain }: SetupSecret): InvitationText {
   const authority = derOf(certificate);
   const secret = bytesOf(joinKey);
   return { authorityHash: sha256(authority), authority, secret, datacenter, domain, servers: [], isSecret: true };
 }
 
 /** The text of its file, which Compose, systemd and shells can read too. */
-export function formatSecret(secret: Secret): string {
+export function formatSecret(secret: SetupSecret): string {
   const body = utf8(JSON.stringify(secret));
   return `${SECRET_VARIABLE}=${PREFIX}${encodeBase64Url(concat([body, checksumOf(body)]))}\n`;
 }
 
 /** Takes the file's text or only its word, also if it is wrapped. @throws OperationalError without the text */
-export function parseSecret(given: string): Secret {
+export function parseSecret(given: string): SetupSecret {
   const { word } = unwrapped(given.replaceAll(COMMENT, "").replace(BEFORE, "").replace(AFTER, ""));
   if (!word.startsWith(PREFIX)) throw invalid(whatElse(word));
   const bytes = bytesOf(word.slice(PREFIX.length));
@@ -106,9 +106,9 @@ export function parseSecret(given: string): Secret {
   return secret;
 }
 
-function jsonOf(bytes: Uint8Array): Secret | null {
+function jsonOf(bytes: Uint8Array): SetupSecret | null {
   try {
-    return JSON.parse(text(bytes)) as Secret;
+    return JSON.parse(text(bytes)) as SetupSecret;
   } catch {
     // The parser's message would quote a key.
     return null;

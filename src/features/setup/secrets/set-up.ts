@@ -16,7 +16,7 @@ import {
   writeSettings,
 } from "../init/initialize.ts";
 import type { JoinClock } from "../init/join-by-invitation.ts";
-import { asInvitation, type Secret } from "./secret.ts";
+import { asInvitation, type SetupSecret } from "./secret.ts";
 import { GET_CURRENT } from "./variables.ts";
 
 const PAUSE_MS = 1000;
@@ -30,7 +30,7 @@ export type SecretRequest = Omit<InitRequest, "invitation" | "rebuild">;
  * @throws OperationalError
  */
 export async function setUpFrom(
-  secret: Secret,
+  secret: SetupSecret,
   request: SecretRequest,
   host: Installer,
   clock: JoinClock & SigningHost,
@@ -52,7 +52,7 @@ export async function setUpFrom(
   }
 }
 
-function checkFit({ server, datacenter }: Secret, { config }: SecretRequest): void {
+function checkFit({ server, datacenter }: SetupSecret, { config }: SecretRequest): void {
   if (config.server && server === null)
     throw refused("This is the secret of client agents, which cannot make a server: use server.env");
   if (!config.server && server !== null)
@@ -65,8 +65,8 @@ function checkFit({ server, datacenter }: Secret, { config }: SecretRequest): vo
 
 /** It is repeated at each start until the server is in a cluster, so that a corrected secret takes effect. */
 async function writeServerKeys(
-  { datacenter, domain, certificate }: Secret,
-  keys: NonNullable<Secret["server"]>,
+  { datacenter, domain, certificate }: SetupSecret,
+  keys: NonNullable<SetupSecret["server"]>,
   given: SecretRequest,
   host: Installer,
   clock: SigningHost,

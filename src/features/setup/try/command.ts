@@ -1,6 +1,6 @@
 // `try`: shows that a deployed datacenter really works, by using it. Not in Consul.
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";
-import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import { type ClientOptions, createClient } from "../../../client/app-client.ts";
@@ -9,7 +9,7 @@ import { callFetch } from "../../../client/call-fetch.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { type Step, STEPS, type StepSettings } from "./steps.ts";
+import { type TrialStep, STEPS, type StepSettings } from "./steps.ts";
 import { isDenied, type LeftOver, NotTried, Trial } from "./trial.ts";
 import { withoutSecrets } from "./without-secrets.ts";
 
@@ -28,7 +28,7 @@ interface Outcome {
 type StepReport = { Step: string; Ms: number } & Outcome;
 
 /** The command. */
-export const tryOut: Command = {
+export const tryOut: CliCommand = {
   name: "try",
   synopsis: "Smoke-tests a Worker or an agent: a write, a watch, a lock, a sleep and checks",
   help: `Uses a datacenter for about a minute, and reports each step as passed, failed
@@ -128,7 +128,12 @@ const REMEDIES: Readonly<Record<number, string>> = {
   429: "Try again later.",
 };
 
-async function outcomeOf(step: Step, trial: Trial, settings: StepSettings, interrupted: AbortSignal): Promise<Outcome> {
+async function outcomeOf(
+  step: TrialStep,
+  trial: Trial,
+  settings: StepSettings,
+  interrupted: AbortSignal,
+): Promise<Outcome> {
   const over = new AbortController();
   trial.signal = either(interrupted, over.signal);
   try {

@@ -16,7 +16,7 @@ export interface StepSettings {
 }
 
 /** One line of the report. */
-export interface Step {
+export interface TrialStep {
   readonly name: string;
   /** The rights that it needs. */
   readonly rights: readonly string[];
@@ -109,7 +109,7 @@ async function startOf(trial: Trial): Promise<number | NotTried> {
   }
 }
 
-const write: Step = {
+const write: TrialStep = {
   name: "write",
   rights: [KEYS],
   remedy: READ_LOG,
@@ -121,7 +121,7 @@ const write: Step = {
   },
 };
 
-const watch: Step = {
+const watch: TrialStep = {
   name: "watch",
   rights: [KEYS],
   remedy: "Look for a proxy that buffers replies or ends idle connections. Consul has no streams.",
@@ -133,7 +133,7 @@ const watch: Step = {
   },
 };
 
-const lock: Step = {
+const lock: TrialStep = {
   name: "lock",
   rights: [KEYS, SESSIONS],
   remedy: READ_LOG,
@@ -148,7 +148,7 @@ const lock: Step = {
   },
 };
 
-const sleep: Step = {
+const sleep: TrialStep = {
   name: "sleep",
   rights: [KEYS, SESSIONS, ...SERVICE],
   remedy: `A deployment ends watches, so try again if there was one. ${READ_LOG}`,
@@ -182,7 +182,7 @@ const sleep: Step = {
   },
 };
 
-const ttlCheck: Step = {
+const ttlCheck: TrialStep = {
   name: "ttl-check",
   rights: SERVICE,
   remedy: `On Cloudflare, the object's alarm makes a TTL expire. ${READ_LOG}`,
@@ -198,7 +198,7 @@ const ttlCheck: Step = {
   },
 };
 
-const httpCheck: Step = {
+const httpCheck: TrialStep = {
   name: "http-check",
   rights: SERVICE,
   remedy:
@@ -215,4 +215,4 @@ const httpCheck: Step = {
 };
 
 /** The steps, in order. The HTTP check would keep an object awake, so it comes after the sleep. */
-export const STEPS: readonly Step[] = [write, watch, lock, sleep, ttlCheck, httpCheck];
+export const STEPS: readonly TrialStep[] = [write, watch, lock, sleep, ttlCheck, httpCheck];

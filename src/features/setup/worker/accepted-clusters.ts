@@ -41,7 +41,7 @@ export interface ClustersHost {
 }
 
 /** `replaces`: it is accepted, and the earlier cluster no longer is. `unconfirmed`: nobody could be asked. */
-export type Verdict = "accepted" | "replaces" | "refused" | "unconfirmed";
+export type ClusterVerdict = "accepted" | "replaces" | "refused" | "unconfirmed";
 
 /** The clusters that one invitation has let in. */
 export class AcceptedClusters {
@@ -59,7 +59,7 @@ export class AcceptedClusters {
     return refused !== null && this.#host.wall() - refused.AtMs < REPORTED_MS ? refused : null;
   }
 
-  async judge(applicant: Applicant): Promise<Verdict> {
+  async judge(applicant: Applicant): Promise<ClusterVerdict> {
     const { datacenter, id, cluster, rebuiltMs } = applicant;
     const known = this.#of(datacenter);
     if (known === undefined) return this.#judgeFirst(applicant);
@@ -80,7 +80,7 @@ export class AcceptedClusters {
     return servers === null && !canCompare ? "unconfirmed" : this.#refuse(applicant);
   }
 
-  async #judgeFirst(applicant: Applicant): Promise<Verdict> {
+  async #judgeFirst(applicant: Applicant): Promise<ClusterVerdict> {
     const { datacenter } = applicant;
     if (this.#host.isPrimary(datacenter)) return this.#accept(applicant);
     const lists = await Promise.all(this.#kept.accepted.map((each) => this.#host.datacentersKnownTo(each.datacenter)));
@@ -93,7 +93,7 @@ export class AcceptedClusters {
     return this.#kept.accepted.find((each) => each.datacenter === datacenter);
   }
 
-  #accept({ datacenter, id, cluster, rebuiltMs }: Applicant, known?: Cluster): Verdict {
+  #accept({ datacenter, id, cluster, rebuiltMs }: Applicant, known?: Cluster): ClusterVerdict {
     this.#put({
       datacenter,
       cluster: cluster || (known?.cluster ?? ""),
@@ -105,7 +105,7 @@ export class AcceptedClusters {
     return "accepted";
   }
 
-  #refuse({ datacenter, id, node }: Applicant): Verdict {
+  #refuse({ datacenter, id, node }: Applicant): ClusterVerdict {
     const AtMs = this.#host.wall();
     if (AtMs - (this.#kept.refused?.AtMs ?? -Infinity) >= NOTE_MS)
       this.#keep({ refused: { Datacenter: datacenter, Node: node, ID: id, AtMs } });

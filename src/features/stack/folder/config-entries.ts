@@ -3,7 +3,7 @@ import { CONFIG_ENTRY_KINDS, isConfigEntryKind } from "../../../types/config-ent
 import { foldSnake, isAbsent } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { quote } from "../../../util/quote.ts";
-import { type Field, type Fields, fieldReader } from "../../mesh/config-entry/field-types.ts";
+import { type EntryField, type NamedEntryFields, fieldReader } from "../../mesh/config-entry/field-types.ts";
 import { configEntryFields } from "../../mesh/config-entry/kind-fields.ts";
 import { judgedConfigEntry, readConfigEntry } from "../../mesh/endpoints/config-entry.ts";
 import { masker } from "../secrets.ts";
@@ -24,7 +24,7 @@ const EXPECTED: Readonly<Record<string, string>> = {
 const readNoFields = fieldReader({});
 
 /** The mesh's reader stops at the first wrong type, and knows no lines. So each value is put to it alone. */
-function checkValue(given: Spot, field: Field): void {
+function checkValue(given: Spot, field: EntryField): void {
   const { type } = field;
   if (isAbsent(given.value)) return;
   if (typeof type === "object" && "list" in type) return given.items().forEach((item) => checkValue(item, type.list));
@@ -44,7 +44,7 @@ function checkValue(given: Spot, field: Field): void {
   }
 }
 
-function checkFields(given: readonly [string, Spot][], fields: Fields): void {
+function checkFields(given: readonly [string, Spot][], fields: NamedEntryFields): void {
   const names = Object.keys(fields);
   const seen = new Set<string>();
   for (const [key, spot] of given) {

@@ -4,7 +4,15 @@ import { encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import type { Variables } from "../secrets.ts";
-import { idOf, type Kind, type Named, type FilePlace, type Release, type Secret, type Wanted } from "../types.ts";
+import {
+  idOf,
+  type RecordKindName,
+  type Named,
+  type FilePlace,
+  type Release,
+  type SecretVariable,
+  type WantedRecord,
+} from "../types.ts";
 import { type Problems, shownPlace } from "./problems.ts";
 import { type Data, FromEnv, isData } from "./source.ts";
 
@@ -16,7 +24,7 @@ export interface Draft extends Named {
 }
 
 /** A server ignores the case of all other names. */
-const EXACT: ReadonlySet<Kind> = new Set(["key", "binding-rule"]);
+const EXACT: ReadonlySet<RecordKindName> = new Set(["key", "binding-rule"]);
 
 /** The same for two records that a server would take for one. */
 export const identityOf = ({ kind, name }: Named): string => idOf({ kind, name: EXACT.has(kind) ? name : fold(name) });
@@ -48,11 +56,14 @@ export class Layer {
 }
 
 /** The record with the values of its variables, all of those, and the ones that have no value. */
-export function resolved(draft: Draft, variables: Variables): { record: Wanted; sources: FromEnv[]; unset: FromEnv[] } {
-  const secrets: Secret[] = [];
+export function resolved(
+  draft: Draft,
+  variables: Variables,
+): { record: WantedRecord; sources: FromEnv[]; unset: FromEnv[] } {
+  const secrets: SecretVariable[] = [];
   const sources: FromEnv[] = [];
   const unset: FromEnv[] = [];
-  const filled = (value: unknown, path: Secret["path"]): unknown => {
+  const filled = (value: unknown, path: SecretVariable["path"]): unknown => {
     if (value instanceof FromEnv) {
       const given = variables[value.variable];
       const secret = typeof given === "string" ? given : "";

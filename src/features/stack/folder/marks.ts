@@ -1,6 +1,6 @@
 // What tells a folder from another one of its name: an ID in a dot file, and its place in a git repository.
 // https://git-scm.com/docs/gitrepository-layout
-import type { Marks } from "../types.ts";
+import type { FolderMarks } from "../types.ts";
 import { textOfFile } from "./file-values.ts";
 import type { Problems } from "./problems.ts";
 import type { FolderFiles } from "./walk.ts";
@@ -77,7 +77,7 @@ async function repositoriesOf(files: FolderFiles, root: string, config: string, 
 }
 
 /** @param real the folder's absolute path. */
-export async function marksOf(files: FolderFiles, dir: string, real: string, problems: Problems): Promise<Marks> {
+export async function marksOf(files: FolderFiles, dir: string, real: string, problems: Problems): Promise<FolderMarks> {
   const path = `${dir}/${ID_FILE}`;
   const id = (await smallText(files, path))?.replaceAll(/^#.*/gm, "").trim();
   const isValid = id !== undefined && /^[\w-]{1,64}$/.test(id);

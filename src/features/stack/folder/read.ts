@@ -1,7 +1,15 @@
 // Reads a folder as one list of wanted records, with all that is wrong with it.
 import { quote } from "../../../util/quote.ts";
 import type { Variables } from "../secrets.ts";
-import { idOf, type Kind, KINDS, type FilePlace, type FileProblem, type Stack, type Wanted } from "../types.ts";
+import {
+  idOf,
+  type RecordKindName,
+  KINDS,
+  type FilePlace,
+  type FileProblem,
+  type Stack,
+  type WantedRecord,
+} from "../types.ts";
 import { readEntry } from "./config-entries.ts";
 import { MODULE_NAME, type ModuleSettings, readModule } from "./config-module.ts";
 import { STRUCTURED } from "./file-names.ts";
@@ -14,7 +22,7 @@ import { readReleases } from "./release.ts";
 import { readAuthMethod, readBindingRule, readQuery, readRole } from "./route-bodies.ts";
 import { readService } from "./services.ts";
 import { isData, parsed, recordsAt, type Spot } from "./source.ts";
-import { type Entry, type FolderFiles, FolderWalk, type FoundFile } from "./walk.ts";
+import { type FolderEntry, type FolderFiles, FolderWalk, type FoundFile } from "./walk.ts";
 
 export type { FolderFiles } from "./walk.ts";
 
@@ -71,19 +79,19 @@ const LAYOUT: Layout = new Map<string, FileReader | Layout>([
 /** What a repository or a package has beside the stack. */
 const OF_A_PROJECT =
   /\.md$|^(?:licen[cs]e(?:\.txt)?|codeowners|node_modules|(?:package|package-lock|tsconfig|deno)\.jsonc?|pnpm-lock\.yaml|\w+\.lockb?)$/i;
-const IN_CATALOG: ReadonlySet<Kind> = new Set(["node", "service", "url"]);
+const IN_CATALOG: ReadonlySet<RecordKindName> = new Set(["node", "service", "url"]);
 const SCRIPT = /\.[cm]?[jt]s$/;
 
-const labelOf = ({ name, isDirectory }: Entry): string => (isDirectory ? `${name}/` : name);
-const isModule = (entry: Entry): boolean => MODULE_NAME.test(labelOf(entry));
+const labelOf = ({ name, isDirectory }: FolderEntry): string => (isDirectory ? `${name}/` : name);
+const isModule = (entry: FolderEntry): boolean => MODULE_NAME.test(labelOf(entry));
 const whole = (path: string): FilePlace => ({ path, line: 0 });
-const isExport = async (walk: FolderWalk, entry: Entry): Promise<boolean> =>
+const isExport = async (walk: FolderWalk, entry: FolderEntry): Promise<boolean> =>
   !entry.isDirectory && isKvExport(await walk.read(entry));
 
 async function readEntries(
   walk: FolderWalk,
   layer: Layer,
-  entries: readonly Entry[],
+  entries: readonly FolderEntry[],
   layout: Layout,
   also: string[],
 ): Promise<void> {
@@ -103,10 +111,10 @@ async function readEntries(
 
 /** What is at the top of a folder. */
 interface Top {
-  readonly entries: readonly Entry[];
+  readonly entries: readonly FolderEntry[];
   readonly modulePath: string | undefined;
   readonly settings: ModuleSettings;
-  readonly envFolders: readonly Entry[];
+  readonly envFolders: readonly FolderEntry[];
   readonly environments: string[];
 }
 
@@ -209,7 +217,7 @@ function combined(base: Layer, overlay: Layer): Draft[] {
 }
 
 /** In the order of `KINDS`, and then by name, so that the order of the files does not matter. */
-function wanted(drafts: Draft[], { variables, allowsUnset }: FolderOptions, problems: Problems): Wanted[] {
+function wanted(drafts: Draft[], { variables, allowsUnset }: FolderOptions, problems: Problems): WantedRecord[] {
   drafts.sort((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1));
   return drafts.map((draft) => {
     const { record, sources, unset } = resolved(draft, variables);

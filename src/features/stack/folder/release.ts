@@ -1,7 +1,7 @@
 // release.txt: the records that leave the stack without being deleted.
 import { CONFIG_ENTRY_KINDS, isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import { quote } from "../../../util/quote.ts";
-import { type Kind, KINDS, type Named, type Release } from "../types.ts";
+import { type RecordKindName, KINDS, type Named, type Release } from "../types.ts";
 import type { Layer } from "./layer.ts";
 import { expectedNames } from "./problems.ts";
 import { textOf } from "./source.ts";
@@ -20,7 +20,7 @@ export function readReleases(layer: Layer, file: FoundFile): void {
       return problems.add(place, `at most ${LINES_MAX} lines are read: end a name with * to release many records`);
     if (name === "") problems.add(place, 'expected a kind and a name, such as "key flags/banner"');
     else if (isConfigEntryKind(word)) releases.push({ kind: "config", name: `${word}/${name}`, place });
-    else if (KINDS.includes(word as Kind)) releases.push({ kind: word as Kind, name, place });
+    else if (KINDS.includes(word as RecordKindName)) releases.push({ kind: word as RecordKindName, name, place });
     else problems.add(place, `unknown kind ${quote(word)}; ${expectedNames(word, [...KINDS, ...CONFIG_ENTRY_KINDS])}`);
   }
 }

@@ -6,7 +6,7 @@ import { messageOf } from "../../../util/error-reason.ts";
 import { CONFIG_DECODERS, parseMethodConfig } from "../../login/config-and-algorithms.ts";
 import { methodBody, ruleBody } from "../../login/routes.ts";
 import { masker } from "../secrets.ts";
-import { bindingRuleName, type Kind } from "../types.ts";
+import { bindingRuleName, type RecordKindName } from "../types.ts";
 import { fieldsAt, hasField, nameAt, type Refusals, spotOf } from "./fields.ts";
 import { type Layer, resolved } from "./layer.ts";
 import { expectedNames } from "./problems.ts";
@@ -20,7 +20,7 @@ const REFUSALS: Refusals = new Map([
   ["Session", "a query with a session is deleted when that ends: remove this field"],
 ]);
 
-function addNamed(layer: Layer, kind: Kind, spot: Spot, { Name, ...body }: Data, fileName?: string): void {
+function addNamed(layer: Layer, kind: RecordKindName, spot: Spot, { Name, ...body }: Data, fileName?: string): void {
   const name = nameAt(spot, "Name", Name ?? fileName);
   if (name !== null) layer.add({ kind, name, body, place: spot.place });
 }

@@ -20,7 +20,7 @@ export const FOLDER_BYTES_MAX: number = 512 * 2 ** 20;
 const AT_ONCE = 32;
 
 /** A file or a folder. */
-export interface Entry {
+export interface FolderEntry {
   readonly path: string;
   readonly name: string;
   readonly isDirectory: boolean;
@@ -78,7 +78,7 @@ export class FolderWalk {
   }
 
   /** What a folder holds, without ignored files. */
-  async list(dir: string): Promise<Entry[]> {
+  async list(dir: string): Promise<FolderEntry[]> {
     if (this.#entries > ENTRIES_MAX) return [];
     const names = (await this.#files.listDir(dir).catch((error) => this.#refuse(dir, messageOf(error)))) ?? [];
     if ((this.#entries += names.length) > ENTRIES_MAX) {
@@ -99,7 +99,7 @@ export class FolderWalk {
   }
 
   /** Null if the file cannot be read, or is too large. */
-  async read({ path, name, size }: Entry): Promise<FoundFile | null> {
+  async read({ path, name, size }: FolderEntry): Promise<FoundFile | null> {
     if (size > FILE_BYTES_MAX) return this.#refuse(path, `a file may have at most ${FILE_BYTES_MAX / 2 ** 20} MiB`);
     if (this.#bytes > FOLDER_BYTES_MAX) return null;
     if ((this.#bytes += size) > FOLDER_BYTES_MAX)
@@ -111,12 +111,12 @@ export class FolderWalk {
 
   /** The files below a folder, at any depth. */
   async filesBelow(dir: string): Promise<FoundFile[]> {
-    const entries: Entry[] = [];
+    const entries: FolderEntry[] = [];
     await this.#descend(dir, "", [], entries);
     return inBatches(entries, (entry) => this.read(entry));
   }
 
-  async #descend(dir: string, prefix: string, above: readonly string[], found: Entry[]): Promise<null> {
+  async #descend(dir: string, prefix: string, above: readonly string[], found: FolderEntry[]): Promise<null> {
     if (this.#entries > ENTRIES_MAX) return null;
     const real = await this.realPath(dir);
     if (above.includes(real)) return this.#refuse(dir, "is a link to a folder that contains it: remove the link");

@@ -3,7 +3,7 @@ import { isUtf8, text, utf8 } from "../../../util/bytes.ts";
 import { isObject } from "../../../util/is-object.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { bodyWith, valueOfKey } from "../secrets.ts";
-import { type Body, idOf, type Named, type StackRecord } from "../types.ts";
+import { type RecordBody, idOf, type Named, type StackRecord } from "../types.ts";
 import { foldedPath, isPortable } from "./file-names.ts";
 import { fileOfValue, survivesInFile } from "./file-values.ts";
 import { defaultUrlId } from "./services.ts";
@@ -46,7 +46,7 @@ function jsonFile(data: unknown): Uint8Array {
 }
 
 /** The body as a file has it. Data that only looks like `{ from_env }` is escaped. */
-function written(record: StackRecord): Body {
+function written(record: StackRecord): RecordBody {
   const variables = new Set<unknown>();
   const body = bodyWith(record, ({ variable }) => {
     const reference = { from_env: variable };
@@ -59,11 +59,11 @@ function written(record: StackRecord): Body {
     if (hasOnly(value, "from_env")) return { from_env: { literal: escaped(value["from_env"]) } };
     return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, escaped(inner)]));
   };
-  return escaped(body) as Body;
+  return escaped(body) as RecordBody;
 }
 
 /** Null for the kinds whose files are not JSON. */
-function formOf(record: StackRecord): { folder: string; stem: string; data: Body } | null {
+function formOf(record: StackRecord): { folder: string; stem: string; data: RecordBody } | null {
   const { kind, name } = record;
   if (kind === "key" || kind === "policy") return null;
   const body = written(record);
@@ -73,8 +73,8 @@ function formOf(record: StackRecord): { folder: string; stem: string; data: Body
     case "node":
       return { folder: "services/nodes", stem: name, data: { Node: name, ...body } };
     case "service": {
-      const ServiceID = (body["Service"] as Body)["ID"];
-      const Checks = (body["Checks"] as Body[] | null | undefined)?.map((check) => ({ ...check, ServiceID }));
+      const ServiceID = (body["Service"] as RecordBody)["ID"];
+      const Checks = (body["Checks"] as RecordBody[] | null | undefined)?.map((check) => ({ ...check, ServiceID }));
       return { folder: "services", stem: `${ServiceID}.${body["Node"]}`, data: { ...body, Checks } };
     }
     case "url": {
@@ -119,7 +119,7 @@ function usablePaths(names: readonly string[]): Set<string> {
 
 function writeKeys(files: Files, keys: readonly StackRecord[]): void {
   const usable = usablePaths(keys.map(({ name }) => name));
-  const blocks: [string, Body][] = [];
+  const blocks: [string, RecordBody][] = [];
   for (const { name, body, secrets, isSeed } of keys) {
     const block: Record<string, unknown> = {};
     const value = valueOfKey(body);
@@ -137,7 +137,7 @@ function writeKeys(files: Files, keys: readonly StackRecord[]): void {
 
 function writePolicies(files: Files, policies: readonly StackRecord[]): void {
   const usable = usablePaths(policies.map(({ name }) => `${name}.hcl`));
-  const blocks: [string, Body][] = [];
+  const blocks: [string, RecordBody][] = [];
   for (const policy of policies) {
     const { Rules = "", Description, Datacenters } = written(policy);
     const isFile = typeof Rules === "string" && survivesInFile(Rules) && usable.has(`${policy.name}.hcl`);

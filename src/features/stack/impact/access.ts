@@ -3,16 +3,16 @@
 import { GLOBAL_MANAGEMENT_ID, GLOBAL_READ_ONLY_ID } from "../../../acl/builtin.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
 import { fold } from "../../../state/row-key.ts";
-import type { AclGrants, AclLink, AclPolicy, AclRole, AclToken } from "../../../types/acl.ts";
+import type { AclGrants, AclLink, AclPolicy, AclRole, StoredToken } from "../../../types/acl.ts";
 import type { DatacenterSettings, Records } from "../../page/access/effect.ts";
-import type { Change } from "../types.ts";
+import type { PlannedChange } from "../types.ts";
 import { forEach, nullIfFailed, nullIfRefused } from "./requests.ts";
 
 /** All that decides what tokens may do. */
-export interface Access {
-  readonly tokens: readonly AclToken[];
+export interface AccessRecords {
+  readonly tokens: readonly StoredToken[];
   /** The token of this run, if the servers store it. */
-  readonly yours: AclToken | undefined;
+  readonly yours: StoredToken | undefined;
   readonly before: Records;
   readonly after: Records;
   readonly place: DatacenterSettings;
@@ -35,16 +35,16 @@ const policyOf = (Name: string, { Rules, Datacenters }: Partial<AclPolicy>): Acl
 
 /** Null if the token may not list the tokens. @param memory has the policies, which spares `live` a read of each. */
 export async function readAccess(
-  changes: readonly Change[],
+  changes: readonly PlannedChange[],
   datacenter: string,
   live: Transport,
   memory: Transport,
-): Promise<Access | null> {
+): Promise<AccessRecords | null> {
   const response = await live.send({ method: "GET", path: "acl/tokens" }).catch(nullIfRefused);
-  const listed = ((await response?.json()) ?? []) as AclToken[];
+  const listed = ((await response?.json()) ?? []) as StoredToken[];
   // There is always the anonymous token, so an empty list is a hidden one.
   if (response === null || listed.length === 0) return null;
-  const self = (await live.read<AclToken>("acl/token/self").catch(nullIfRefused))?.value;
+  const self = (await live.read<StoredToken>("acl/token/self").catch(nullIfRefused))?.value;
   if (self !== undefined && !listed.some(({ AccessorID }) => AccessorID === self.AccessorID)) listed.push(self);
   const liveRoles = (await live.read<AclRole[] | null>("acl/roles")).value ?? [];
   const roles = new Map(liveRoles.map((role) => [fold(role.Name), roleOf(role.Name, role)]));
@@ -79,7 +79,11 @@ export async function readAccess(
   return { tokens, yours, before: before!, after: after!, ...(await placeOf(live, datacenter, response.headers)) };
 }
 
-async function placeOf(live: Transport, datacenter: string, headers: Headers): Promise<Pick<Access, "place" | "node">> {
+async function placeOf(
+  live: Transport,
+  datacenter: string,
+  headers: Headers,
+): Promise<Pick<AccessRecords, "place" | "node">> {
   type Self = {
     Config?: { NodeName: string };
     DebugConfig?: { ACLDefaultPolicy?: string; ACLEnableKeyListPolicy?: boolean };

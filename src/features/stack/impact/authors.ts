@@ -3,10 +3,10 @@ import { segments, type Transport } from "../../../client/transport.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { History, JournalKind, JournalRow } from "../../../types/journal.ts";
-import type { Change, Kind, StackPlan } from "../types.ts";
+import type { PlannedChange, RecordKindName, StackPlan } from "../types.ts";
 import { addTo, nullIfFailed } from "./requests.ts";
 
-const JOURNAL_KINDS: Partial<Record<Kind, JournalKind>> = {
+const JOURNAL_KINDS: Partial<Record<RecordKindName, JournalKind>> = {
   key: "kv",
   config: "config",
   node: "node",
@@ -22,7 +22,7 @@ const PAGES_MAX = 20;
 
 /** Adds a note to each such change that the history knows. */
 export async function addAuthors({ changes }: StackPlan, live: Transport): Promise<void> {
-  const byKind = new Map<Kind, Change[]>();
+  const byKind = new Map<RecordKindName, PlannedChange[]>();
   for (const change of changes)
     if (change.isChangedByHand && change.kind in JOURNAL_KINDS && !differsOnlyInChecks(change))
       addTo(byKind, change.kind, change);
@@ -34,13 +34,18 @@ export async function addAuthors({ changes }: StackPlan, live: Transport): Promi
 }
 
 /** The journal does not record who changes a check's definition, so its last row would blame somebody else. */
-const differsOnlyInChecks = ({ before, after }: Change): boolean =>
+const differsOnlyInChecks = ({ before, after }: PlannedChange): boolean =>
   before !== null &&
   after !== null &&
   !sameData(before["Checks"], after["Checks"]) &&
   sameData({ ...before, Checks: null }, { ...after, Checks: null });
 
-async function search(live: Transport, kind: Kind, changes: readonly Change[], only?: string): Promise<void> {
+async function search(
+  live: Transport,
+  kind: RecordKindName,
+  changes: readonly PlannedChange[],
+  only?: string,
+): Promise<void> {
   const keyOf = (name: string): string => (kind === "key" ? name : fold(name));
   const open = new Map(changes.map((change) => [keyOf(change.name), change]));
   const path = only === undefined ? "history" : `history/${JOURNAL_KINDS[kind]}/${segments(only)}`;

@@ -1,13 +1,14 @@
 // Which callers lose the intention that allows or denies them.
 import { quote } from "../../../util/quote.ts";
 import { listIn } from "../bodies.ts";
-import type { Body, StackPlan } from "../types.ts";
+import type { RecordBody, StackPlan } from "../types.ts";
 
 const NAMED_MAX = 5;
 
-const allows = (source: Body): boolean =>
+const allows = (source: RecordBody): boolean =>
   source["Action"] === "allow" || listIn(source, "Permissions").some(({ Action }) => Action === "allow");
-const nameOf = ({ Name, Peer }: Body): string => quote(String(Name)) + (Peer ? ` of peer ${quote(String(Peer))}` : "");
+const nameOf = ({ Name, Peer }: RecordBody): string =>
+  quote(String(Name)) + (Peer ? ` of peer ${quote(String(Peer))}` : "");
 
 /**
  * It reads only the entry itself. A wildcard or the default may still decide for such a caller, and the note says so.

@@ -3,12 +3,12 @@ import { segment, type Transport } from "../../../client/transport.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { URL_NODE } from "../../../types/url-node.ts";
-import { type Body, type Change, idOf } from "../types.ts";
+import { type RecordBody, type PlannedChange, idOf } from "../types.ts";
 import { forEach, nullIfFailed, nullIfRefused } from "./requests.ts";
 
 interface Instance {
-  readonly Node: { Node: string; Address?: string; Meta?: Body; TaggedAddresses?: Body };
-  readonly Service: { ID: string; Service: string } & Body;
+  readonly Node: { Node: string; Address?: string; Meta?: RecordBody; TaggedAddresses?: RecordBody };
+  readonly Service: { ID: string; Service: string } & RecordBody;
   readonly Checks: readonly Pick<HealthCheck, "CheckID" | "Name" | "Status" | "ServiceID">[] | null;
 }
 
@@ -62,19 +62,22 @@ export async function readInstances(live: Transport, services: Iterable<string>)
 export async function copyInstances(
   memory: Transport,
   seen: Seen,
-  changes: readonly Change[],
+  changes: readonly PlannedChange[],
 ): Promise<string | undefined> {
   const changed = new Map(changes.filter(({ action }) => action !== "keep").map((each) => [fold(idOf(each)), each]));
   const own = (await memory.read<{ Config: { NodeName: string } }>("agent/self")).value.Config.NodeName;
-  const register = (body: Body): Promise<void> => memory.write("PUT", "catalog/register", {}, {}, body);
-  const standIn = (Node: string, Service: Body): Promise<void> => register({ Node, Address: "192.0.2.1", Service });
+  const register = (body: RecordBody): Promise<void> => memory.write("PUT", "catalog/register", {}, {}, body);
+  const standIn = (Node: string, Service: RecordBody): Promise<void> =>
+    register({ Node, Address: "192.0.2.1", Service });
   const hidden = new Set(seen.hidden);
   await forEach(seen.instances, async ({ Node, Service, Checks }) => {
     const ids = [`node ${Node.Node}`, `service ${Node.Node}/${Service.ID}`, `url ${Service.ID}`];
     const [node, service, namesake] = ids.map((id) => changed.get(fold(id)));
     // Other agents may have an instance with the same ID.
     const url =
-      namesake?.before && namesake.before["URL"] === (Service["Meta"] as Body | null)?.["url"] ? namesake : undefined;
+      namesake?.before && namesake.before["URL"] === (Service["Meta"] as RecordBody | null)?.["url"]
+        ? namesake
+        : undefined;
     if ([node, service, url].some((change) => change?.action === "delete")) return;
     const checks = (Checks ?? []).filter(({ CheckID }) =>
       [node, service].every((change) => keepsStatus(change, CheckID)),
@@ -110,10 +113,10 @@ export async function copyInstances(
   return (await memory.write<{ SecretID: string }>("PUT", "acl/token", {}, {}, { Policies: [{ ID }] })).SecretID;
 }
 
-const urlService = ({ Name, Tags, Meta }: Body): Body => ({ Service: Name, Tags, Meta });
+const urlService = ({ Name, Tags, Meta }: RecordBody): RecordBody => ({ Service: Name, Tags, Meta });
 
 /** False if the change removes the check, or sets another status. */
-function keepsStatus(change: Change | undefined, id: string): boolean {
+function keepsStatus(change: PlannedChange | undefined, id: string): boolean {
   const [old, next] = [change?.before, change?.after].map((body) =>
     (body?.["Checks"] as HealthCheck[] | null | undefined)?.find(({ CheckID }) => CheckID === id),
   );

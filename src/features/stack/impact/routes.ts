@@ -6,7 +6,7 @@ import type { ConfigEntryInput } from "../../../types/records.ts";
 import type { RouteHealth, RouteProblem } from "../../../types/route-health.ts";
 import { servicesIn } from "../../mesh/config-entry/chain-reach.ts";
 import { isRoutingKind, ROUTING_KINDS } from "../../mesh/config-entry/chain-rules.ts";
-import type { Body, Change, MemoryAgent, StackPlan } from "../types.ts";
+import type { RecordBody, PlannedChange, MemoryAgent, StackPlan } from "../types.ts";
 import { copyInstances, readInstances } from "./instances.ts";
 import { addTo, forEach, nullIfRefused } from "./requests.ts";
 
@@ -16,15 +16,16 @@ const NOTES_MAX = 10;
 /** The change that gets a note is the first of these that can be its cause. */
 const BLAME = ["delete", "service-splitter", "service-router", "service-resolver", "change", "service-defaults"];
 
-const entryKindOf = ({ kind, name }: Change): string => (kind === "config" ? name.slice(0, name.indexOf("/")) : "");
-const blameOf = (change: Change): number => BLAME.indexOf(entryKindOf(change) || change.action);
+const entryKindOf = ({ kind, name }: PlannedChange): string =>
+  kind === "config" ? name.slice(0, name.indexOf("/")) : "";
+const blameOf = (change: PlannedChange): number => BLAME.indexOf(entryKindOf(change) || change.action);
 
-function isRelevant(change: Change): boolean {
+function isRelevant(change: PlannedChange): boolean {
   const { kind, action, before, after } = change;
   if (action === "keep") return false;
   if (kind === "node" || kind === "service" || kind === "url") return action !== "add";
   // These two fields say that a service needs no instance.
-  const isOutside = (body: Body | null): boolean => Boolean(body?.["ExternalSNI"] || body?.["Destination"]);
+  const isOutside = (body: RecordBody | null): boolean => Boolean(body?.["ExternalSNI"] || body?.["Destination"]);
   if (entryKindOf(change) === "service-defaults") return isOutside(before) !== isOutside(after);
   return isRoutingKind(entryKindOf(change));
 }
@@ -62,7 +63,7 @@ export async function addRouteImpact(
     Array.from(needed, (name) => spellings.get(name)!),
   );
   const datacenters = (await live.read<string[]>("catalog/datacenters")).value;
-  const ask = async ({ transport }: MemoryAgent, applied: readonly Change[]): Promise<RouteHealth[]> => {
+  const ask = async ({ transport }: MemoryAgent, applied: readonly PlannedChange[]): Promise<RouteHealth[]> => {
     const token = await copyInstances(transport, seen, applied);
     const answers: RouteHealth[] = [];
     for (const service of isNarrow ? touched : [undefined])
@@ -88,9 +89,9 @@ export async function addRouteImpact(
 }
 
 /** The changes by the services that they touch, in lower case, with the likeliest cause first. */
-async function causesOf(changes: readonly Change[], live: Transport): Promise<Map<string, Change[]>> {
+async function causesOf(changes: readonly PlannedChange[], live: Transport): Promise<Map<string, PlannedChange[]>> {
   type Service = { Service?: string; Proxy?: { DestinationServiceName?: string } | null };
-  const causes = new Map<string, Change[]>();
+  const causes = new Map<string, PlannedChange[]>();
   await forEach(changes, async (change) => {
     const { kind, name, before, after } = change;
     let services = [before, after].map((body) =>
@@ -98,7 +99,7 @@ async function causesOf(changes: readonly Change[], live: Transport): Promise<Ma
     );
     if (kind === "node") {
       const path = `catalog/node/${encodeURIComponent(name)}`;
-      const read = await live.read<{ Services?: Body } | null>(path).catch(nullIfRefused);
+      const read = await live.read<{ Services?: RecordBody } | null>(path).catch(nullIfRefused);
       if (read === null || read.filteredByAcls)
         change.notes.push("Not checked: the routes to services on it that this token cannot see");
       services = Object.values(read?.value?.Services ?? {});
@@ -135,7 +136,7 @@ function covers(earlier: RouteProblem, { State, Effect, Share, Routed }: RoutePr
 function addNotes(
   plan: StackPlan,
   found: readonly { problem: RouteProblem; asked: readonly string[] }[],
-  causes: ReadonlyMap<string, readonly Change[]>,
+  causes: ReadonlyMap<string, readonly PlannedChange[]>,
 ): void {
   const notes = new Map<string[], Set<string>>();
   for (const { problem, asked } of found) {

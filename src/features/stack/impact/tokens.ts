@@ -5,11 +5,11 @@ import { ruleSources } from "../../../acl/rule-sources.ts";
 import { count, someOf } from "../../../causes/words.ts";
 import type { Transport } from "../../../client/transport.ts";
 import { fold } from "../../../state/row-key.ts";
-import type { AclToken } from "../../../types/acl.ts";
+import type { StoredToken } from "../../../types/acl.ts";
 import { finish } from "../../../util/interruptible-work.ts";
-import { effectOf, type Grants, type Proposal, type Records } from "../../page/access/effect.ts";
-import { type Change, idOf, type StackPlan, RESERVED_PREFIX } from "../types.ts";
-import { type Access, readAccess } from "./access.ts";
+import { effectOf, type RuleSources, type ProposedEdit, type Records } from "../../page/access/effect.ts";
+import { type PlannedChange, idOf, type StackPlan, RESERVED_PREFIX } from "../types.ts";
+import { type AccessRecords, readAccess } from "./access.ts";
 import { addTo } from "./requests.ts";
 import { phrasesOf, sentenceOf } from "./token-words.ts";
 
@@ -18,7 +18,7 @@ const NOTES_MAX = 6;
 const COMPARED_CHARS_MAX = 20_000_000;
 
 /** Deleting an auth method deletes the tokens of its logins. */
-const isRelevant = ({ kind, action }: Change): boolean =>
+const isRelevant = ({ kind, action }: PlannedChange): boolean =>
   kind === "auth-method" ? action === "delete" : (kind === "policy" || kind === "role") && action !== "keep";
 
 /** Adds notes to the changes of policies and roles, and stops to the plan. */
@@ -31,14 +31,14 @@ export async function addTokenImpact(plan: StackPlan, live: Transport, memory: T
     return void plan.notes.push('Not checked: what tokens gain and lose. This token needs acl = "read" for that.');
   const { tokens, yours, before, after, place } = access;
   const changed = new Map(changes.map((change) => [fold(idOf(change)), change]));
-  const methodOf = ({ AuthMethod }: AclToken): Change | undefined =>
+  const methodOf = ({ AuthMethod }: StoredToken): PlannedChange | undefined =>
     changed.get(fold(`auth-method ${AuthMethod ?? ""}`));
-  const causesOf = (token: AclToken): Change[] => {
+  const causesOf = (token: StoredToken): PlannedChange[] => {
     const policies = [before, after].flatMap((records) => linksOf(token, records).policies);
     const ids = [...policies.map(({ ID }) => `policy ${ID}`), ...token.Roles!.map(({ ID }) => `role ${ID}`)];
     return [...new Set([...ids.map((id) => changed.get(id)), methodOf(token)])].filter((each) => each !== undefined);
   };
-  const alike = new Map<string, AclToken[]>();
+  const alike = new Map<string, StoredToken[]>();
   for (const token of tokens) {
     const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, AuthMethod } = token;
     addTo(
@@ -51,7 +51,7 @@ export async function addTokenImpact(plan: StackPlan, live: Transport, memory: T
     .map((users) => ({ users, causes: causesOf(users[0]!) }))
     .filter(({ causes }) => causes.length > 0);
   const concerned = new Set(groups.flatMap(({ users }) => users));
-  const proposal: Proposal = {
+  const proposal: ProposedEdit = {
     before,
     after,
     concerns: (token) => concerned.has(token),
@@ -75,10 +75,11 @@ export async function addTokenImpact(plan: StackPlan, live: Transport, memory: T
 }
 
 /** A deletion beside an addition may be a rename with an edit. No revert would give the record back to its tokens. */
-function replacements(changes: readonly Change[], tokens: readonly AclToken[]): string[] {
+function replacements(changes: readonly PlannedChange[], tokens: readonly StoredToken[]): string[] {
   return (["policy", "role"] as const).flatMap((kind) => {
     const held = new Set(tokens.flatMap((token) => token[kind === "role" ? "Roles" : "Policies"]!.map(({ ID }) => ID)));
-    const all = (action: string): Change[] => changes.filter((each) => each.kind === kind && each.action === action);
+    const all = (action: string): PlannedChange[] =>
+      changes.filter((each) => each.kind === kind && each.action === action);
     const deleted = all("delete").filter(({ name }) => held.has(fold(name)));
     const added = all("add");
     if (deleted.length === 0 || added.length === 0) return [];
@@ -89,9 +90,9 @@ function replacements(changes: readonly Change[], tokens: readonly AclToken[]): 
   });
 }
 
-const namesOf = (changes: readonly Change[]): string => someOf(changes.map(idOf), "records");
+const namesOf = (changes: readonly PlannedChange[]): string => someOf(changes.map(idOf), "records");
 
-function linksOf(token: Grants, records: Records): Parameters<typeof ruleSources>[0] {
+function linksOf(token: RuleSources, records: Records): Parameters<typeof ruleSources>[0] {
   const roles = (token.Roles ?? []).flatMap(({ ID }) => records.roles.get(ID) ?? []);
   const links = [token, ...roles].flatMap(({ Policies = [] }) => Policies);
   return { token, roles, policies: links.flatMap(({ ID }) => records.policies.get(ID) ?? []) };
@@ -99,11 +100,11 @@ function linksOf(token: Grants, records: Records): Parameters<typeof ruleSources
 
 /** Each group of tokens is compared once, and every change that reaches it gets the result. */
 function addNotes(
-  groups: readonly { users: AclToken[]; causes: Change[] }[],
-  proposal: Proposal,
-  access: Access,
+  groups: readonly { users: StoredToken[]; causes: PlannedChange[] }[],
+  proposal: ProposedEdit,
+  access: AccessRecords,
 ): void {
-  const tallies = new Map<Change, Map<string, number>>();
+  const tallies = new Map<PlannedChange, Map<string, number>>();
   let chars = 0;
   for (const { users, causes } of groups) {
     const token = users[0]!;
@@ -134,8 +135,13 @@ function addNotes(
 }
 
 /** The rights that `apply` needs for itself, and that the token has only before the plan. */
-function lostRights(token: AclToken, proposal: Proposal, { place, node }: Access, stack: string): string[] {
-  const rulesOf = (grants: Grants, records: Records): RuleSet =>
+function lostRights(
+  token: StoredToken,
+  proposal: ProposedEdit,
+  { place, node }: AccessRecords,
+  stack: string,
+): string[] {
+  const rulesOf = (grants: RuleSources, records: Records): RuleSet =>
     new RuleSet(
       ruleSources(linksOf(grants, records), place.datacenter).map(({ rules }) => parsePolicy(rules)),
       place,

@@ -4,8 +4,8 @@ import { RESERVED_ID_PREFIX } from "../../../acl/builtin.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
 import { listIn, pruned, unindexed, without } from "../bodies.ts";
-import { bindingRuleName, type Body, type Kind } from "../types.ts";
-import { type KindApi, mapReads, type Names, type Present, readWhole } from "./kind.ts";
+import { bindingRuleName, type RecordBody, type RecordKindName } from "../types.ts";
+import { type KindApi, mapReads, type WantedNames, type Present, readWhole } from "./kind.ts";
 
 /** True for the error of an agent without ACLs. */
 export const isAclOff = (error: unknown): boolean => errorMeans(error, "acls-disabled");
@@ -18,7 +18,7 @@ interface Shape {
   readonly isSummarized: boolean;
 }
 
-function presentOf(kind: Kind, stored: Body): Present {
+function presentOf(kind: RecordKindName, stored: RecordBody): Present {
   const body = pruned({
     ...without(unindexed(stored), "ID", "Name"),
     Policies: listIn(stored, "Policies")
@@ -30,17 +30,17 @@ function presentOf(kind: Kind, stored: Body): Present {
   return { kind, name: kind === "binding-rule" ? bindingRuleName(body) : String(stored["Name"]), body, stored };
 }
 
-function aclKind(kind: Kind, { list, key, isSummarized }: Shape): KindApi {
-  const pathOf = (stored: Body): string => `acl/${kind}/${segment(String(stored[key]))}`;
+function aclKind(kind: RecordKindName, { list, key, isSummarized }: Shape): KindApi {
+  const pathOf = (stored: RecordBody): string => `acl/${kind}/${segment(String(stored[key]))}`;
   return {
-    async read(api: Transport, names: Names) {
+    async read(api: Transport, names: WantedNames) {
       const listed = await readWhole(api, `acl/${list}`, "acl read").catch((error: unknown) => {
         if (names === null && isAclOff(error)) return [];
         throw error;
       });
       const own = listed.filter(({ ID }) => !String(ID).startsWith(RESERVED_ID_PREFIX));
       const whole = isSummarized
-        ? await mapReads(own, async (each) => (await api.read<Body>(pathOf(each))).value)
+        ? await mapReads(own, async (each) => (await api.read<RecordBody>(pathOf(each))).value)
         : own;
       return whole.map((stored) => presentOf(kind, stored));
     },
@@ -49,7 +49,7 @@ function aclKind(kind: Kind, { list, key, isSummarized }: Shape): KindApi {
     async write(api, { name, body }, present) {
       const path = present === undefined ? `acl/${kind}` : pathOf(present.stored);
       if (present !== undefined) {
-        const { value } = await api.read<Body | null>(path, {}, {}, null);
+        const { value } = await api.read<RecordBody | null>(path, {}, {}, null);
         if (value?.["ModifyIndex"] !== present.stored.ModifyIndex) return false;
       }
       if (body === null) await api.write("DELETE", path);

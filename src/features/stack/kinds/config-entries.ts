@@ -5,7 +5,7 @@ import { CONFIG_ENTRY_KINDS } from "../../../types/config-entry-kinds.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
 import { withoutDefaults } from "../../mesh/config-entry/without-defaults.ts";
 import { isZero, listIn, unindexed, without } from "../bodies.ts";
-import type { Body } from "../types.ts";
+import type { RecordBody } from "../types.ts";
 import { type KindApi, mapReads, type Present, readWhole } from "./kind.ts";
 
 /** A server checks these against each other. An entry may rely on those of an earlier kind. */
@@ -30,9 +30,9 @@ export function partsOf(name: string): [kind: string, name: string] {
 }
 
 /** Consul neither returns nor takes the name of the one `mesh` entry. */
-const asConsulHasIt = (entry: Body): Body => (entry["Kind"] === "mesh" ? without(entry, "Name") : entry);
+const asConsulHasIt = (entry: RecordBody): RecordBody => (entry["Kind"] === "mesh" ? without(entry, "Name") : entry);
 
-function presentOf(stored: Body): Present {
+function presentOf(stored: RecordBody): Present {
   const fields = Object.entries(without(unindexed(stored), "Status")).filter(([, value]) => !isZero(value));
   const Sources = listIn(stored, "Sources").map((source) => without(source, ...SOURCE_BOOKKEEPING));
   const { Kind, Name = Kind } = stored;
@@ -60,7 +60,7 @@ async function readKind(api: Transport, kind: string): Promise<Present[]> {
 
 /** One entry, or undefined. */
 export async function readEntry(api: Transport, name: string): Promise<Present | undefined> {
-  const { value } = await api.read<Body | null>(`config/${partsOf(name).map(segment).join("/")}`, {}, {}, null);
+  const { value } = await api.read<RecordBody | null>(`config/${partsOf(name).map(segment).join("/")}`, {}, {}, null);
   return value === null ? undefined : presentOf(value);
 }
 

@@ -4,7 +4,7 @@ import { CliError } from "../../../cli/cli-error.ts";
 import { ClientError, type Query, type Transport } from "../../../client/transport.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
 import type { Uint64 } from "../../../types/records.ts";
-import type { Body, Named } from "../types.ts";
+import type { RecordBody, Named } from "../types.ts";
 
 /** How many reads are under way at a time. */
 const READS_AT_ONCE = 8;
@@ -12,42 +12,42 @@ const READS_AT_ONCE = 8;
 /** A record as a server has it. */
 export interface Present extends Named {
   /** As a folder would have it. */
-  readonly body: Body;
+  readonly body: RecordBody;
   /** The server's own form, with its ID and its index. */
-  readonly stored: Body & { readonly ModifyIndex?: Uint64 };
+  readonly stored: RecordBody & { readonly ModifyIndex?: Uint64 };
   /** Why it is not a setting, such as a key that a session holds. */
   readonly objection?: string;
   /** The name that it has now. It stands here once more, under the name that its stack gives it. */
   readonly aliasOf?: string;
   /** Of a node: the parts that are not the stack's. They are not in `body`. */
-  readonly others?: Body;
+  readonly others?: RecordBody;
 }
 
 /** These kinds have an ID, which stays when their name changes. */
 export const hasId = ({ kind }: Named): boolean => ["policy", "role", "binding-rule", "query"].includes(kind);
 
 /** One write. A null body deletes the record. */
-export interface Step extends Named {
-  readonly body: Body | null;
+export interface RecordWrite extends Named {
+  readonly body: RecordBody | null;
 }
 
 /** The names that matter. Null stands for all. */
-export type Names = ReadonlySet<string> | null;
+export type WantedNames = ReadonlySet<string> | null;
 
 /** How one kind is read and written. */
 export type KindApi = {
   /** Returns at least those of the names that exist. */
-  read(api: Transport, names: Names): Promise<Present[]>;
+  read(api: Transport, names: WantedNames): Promise<Present[]>;
   /** The rights that it takes to read or write a record. `body` is null if the record is known only by name. */
-  needs(name: string, body: Body | null, access: "read" | "write"): Need[];
+  needs(name: string, body: RecordBody | null, access: "read" | "write"): Need[];
 } & (
   | {
       /** The write, as operations of a transaction. */
-      operations(step: Step, present: Present | undefined): Body[];
+      operations(step: RecordWrite, present: Present | undefined): RecordBody[];
     }
   | {
       /** Returns false if the record is no longer `present`. */
-      write(api: Transport, step: Step, present: Present | undefined): Promise<boolean>;
+      write(api: Transport, step: RecordWrite, present: Present | undefined): Promise<boolean>;
     }
 );
 
@@ -61,7 +61,12 @@ export const hidden = (rights: string): Hidden =>
   );
 
 /** Reads a list, which is empty if it is missing. @throws CliError that names `rights` if any of it is hidden. */
-export async function readWhole<T = Body>(api: Transport, path: string, rights: string, query?: Query): Promise<T[]> {
+export async function readWhole<T = RecordBody>(
+  api: Transport,
+  path: string,
+  rights: string,
+  query?: Query,
+): Promise<T[]> {
   const { value, filteredByAcls } = await api.read<T[] | null>(path, {}, query, []).catch((error: unknown) => {
     const isDenied = error instanceof ClientError && error.status === 403 && !errorMeans(error, "token-unknown");
     throw isDenied ? hidden(rights) : error;

@@ -1,9 +1,9 @@
 // Prepared queries. One without a name is known only by its ID, so it cannot be in a folder.
 import { pruned, unindexed, without } from "../bodies.ts";
-import type { Body } from "../types.ts";
+import type { RecordBody } from "../types.ts";
 import type { KindApi, Present } from "./kind.ts";
 
-function presentOf(stored: Body): Present {
+function presentOf(stored: RecordBody): Present {
   const objection = stored["Token"] ? "it has a token" : stored["Session"] ? "it ends with a session" : undefined;
   const body = pruned(without(unindexed(stored), "ID", "Name", "Token", "Session"));
   return { kind: "query", name: String(stored["Name"]), body, stored, ...(objection && { objection }) };
@@ -12,7 +12,7 @@ function presentOf(stored: Body): Present {
 /** The kind. */
 export const queries: KindApi = {
   async read(api) {
-    const all = ((await api.read<Body[] | null>("query")).value ?? []).map(presentOf);
+    const all = ((await api.read<RecordBody[] | null>("query")).value ?? []).map(presentOf);
     return all.filter(({ name, body }) => name !== "" || body["Template"] !== undefined);
   },
   needs: (name, _body, access) => [{ resource: "query", name, access }],

@@ -4,7 +4,7 @@ import { segment, type Transport } from "../../../client/transport.ts";
 import { registerUrl, type SendUrl } from "../../../client/discovery/url-service.ts";
 import { URL_NODE } from "../../../types/url-node.ts";
 import { pruned, without } from "../bodies.ts";
-import type { Body } from "../types.ts";
+import type { RecordBody } from "../types.ts";
 import { type KindApi, mapReads, type Present } from "./kind.ts";
 
 /** No route returns a check's definition, so the instance's metadata repeats it. */
@@ -21,8 +21,8 @@ interface UrlBody {
   readonly Meta?: Record<string, string>;
 }
 
-function presentOf(stored: Body): Present {
-  const meta = (stored["Meta"] ?? {}) as Body;
+function presentOf(stored: RecordBody): Present {
+  const meta = (stored["Meta"] ?? {}) as RecordBody;
   const settings = Object.fromEntries(Object.entries(SETTINGS).map(([field, key]) => [field, meta[key]]));
   const body = pruned({ Name: stored["Service"], ...settings, Tags: stored["Tags"], Meta: without(meta, ...OWN_META) });
   return { kind: "url", name: String(stored["ID"]), body, stored };
@@ -30,7 +30,7 @@ function presentOf(stored: Body): Present {
 
 /** The nodes that have an instance with this ID, by the instance's ID. */
 export async function nodesOfUrls(api: Transport, services: readonly string[]): Promise<Map<string, string>> {
-  const read = (name: string) => api.read<Body[] | null>(`catalog/service/${segment(name)}`);
+  const read = (name: string) => api.read<RecordBody[] | null>(`catalog/service/${segment(name)}`);
   const rows = (await mapReads([...new Set(services)], read)).flatMap(({ value }) => value ?? []);
   return new Map(rows.map(({ ServiceID, Node }) => [String(ServiceID), String(Node)]));
 }
@@ -39,12 +39,12 @@ export async function nodesOfUrls(api: Transport, services: readonly string[]): 
 export const urls: KindApi = {
   async read(api, names) {
     if (names?.size === 0) return [];
-    const { value: own } = await api.read<Record<string, Body>>("agent/services");
-    const { value: node } = await api.read<{ Services: Record<string, Body> } | null>(`catalog/node/${URL_NODE}`);
+    const { value: own } = await api.read<Record<string, RecordBody>>("agent/services");
+    const { value: node } = await api.read<{ Services: Record<string, RecordBody> } | null>(`catalog/node/${URL_NODE}`);
     const byId = new Map(Object.entries({ ...node?.Services, ...own }));
     // An agent shows them by ID even to a token that may not read their node.
     const missing = node ? [] : [...(names ?? [])].filter((id) => !byId.has(id));
-    const found = await mapReads(missing, async (id) => (await agentArea(api).service(id)).value as Body | null);
+    const found = await mapReads(missing, async (id) => (await agentArea(api).service(id)).value as RecordBody | null);
     const all = [...byId.values(), ...found.filter((each) => each !== null)].map(presentOf);
     return all.filter(
       ({ name, body }) => names?.has(name) ?? (body["URL"] !== undefined && body["Interval"] !== undefined),

@@ -14,7 +14,7 @@ const GLOBAL_ROUTES = /^(?:config|acl\/(?:policy|policies|roles?))(?:\/|$)/;
 export const isGlobal = ({ kind }: Named): boolean => kind === "policy" || kind === "role" || kind === "config";
 
 /** The other datacenters that have the same primary. */
-export interface Federation {
+export interface SiblingDatacenters {
   readonly primary: string;
   readonly ledgers: ReadonlyMap<string, Ledger>;
   /** Those whose ledgers could not be read, with the reasons. */
@@ -49,8 +49,11 @@ class Forwarding extends Transport {
 }
 
 /** Reads and writes global records in the primary. A copy may lag, and has other indexes, so `cas` would fail. */
-export const throughPrimary = (api: Transport, datacenter: string, { primary, ledgers }: Federation): Transport =>
-  primary !== datacenter && ledgers.has(primary) ? new Forwarding(api, primary, GLOBAL_ROUTES) : api;
+export const throughPrimary = (
+  api: Transport,
+  datacenter: string,
+  { primary, ledgers }: SiblingDatacenters,
+): Transport => (primary !== datacenter && ledgers.has(primary) ? new Forwarding(api, primary, GLOBAL_ROUTES) : api);
 
 /** No one route tells it with and without ACLs, in Consul and here. Undefined if none does. */
 async function primaryOf(api: Transport, datacenter: string): Promise<string | undefined> {
@@ -65,14 +68,14 @@ async function primaryOf(api: Transport, datacenter: string): Promise<string | u
 }
 
 /** A datacenter that shares nothing. */
-export const alone = (datacenter: string): Federation => ({
+export const alone = (datacenter: string): SiblingDatacenters => ({
   primary: datacenter,
   ledgers: new Map(),
   unasked: new Map(),
 });
 
 /** Asks every other datacenter. */
-export async function federationOf(api: Transport, datacenter: string): Promise<Federation> {
+export async function federationOf(api: Transport, datacenter: string): Promise<SiblingDatacenters> {
   const known = (await api.read<string[]>("catalog/datacenters")).value.filter((each) => each !== datacenter);
   const primary = (await primaryOf(api, datacenter)) || datacenter;
   const ledgers = new Map<string, Ledger>();

@@ -1,14 +1,14 @@
 // Many parties describe one node. A stack owns only the metadata, tagged addresses and checks that its folder names.
 import { hashOf, listIn, pruned } from "../bodies.ts";
 import type { Present } from "../kinds/kind.ts";
-import type { Entry } from "../ledger.ts";
-import type { Body } from "../types.ts";
+import type { LedgerEntry } from "../ledger.ts";
+import type { RecordBody } from "../types.ts";
 
 const MAPS = ["NodeMeta", "TaggedAddresses"] as const;
-const partOfCheck = ({ CheckID }: Body): string => `Checks.${CheckID}`;
+const partOfCheck = ({ CheckID }: RecordBody): string => `Checks.${CheckID}`;
 
 /** The values in a node's body, by the names of its parts, such as "NodeMeta.rack". */
-export const valuesIn = (body: Body): Map<string, unknown> =>
+export const valuesIn = (body: RecordBody): Map<string, unknown> =>
   new Map([
     ...MAPS.flatMap((field) =>
       Object.entries(body[field] ?? {}).map(([key, value]) => [`${field}.${key}`, value] as const),
@@ -17,16 +17,16 @@ export const valuesIn = (body: Body): Map<string, unknown> =>
   ]);
 
 /** The names of its parts. */
-export const partsIn = (body: Body): string[] => [...valuesIn(body).keys()];
+export const partsIn = (body: RecordBody): string[] => [...valuesIn(body).keys()];
 
 /** The node with only the parts that the stack wants or has applied. The rest is in `others`. */
-export function ownShareOf(node: Present, wanted: Body | undefined, entry: Entry | undefined): Present {
+export function ownShareOf(node: Present, wanted: RecordBody | undefined, entry: LedgerEntry | undefined): Present {
   // Version 0.3.0 listed no parts, and wrote the whole node.
   const applied = entry?.Parts ?? (entry?.Hashes.includes(hashOf(node, node.body)) ? partsIn(node.body) : []);
   const own = new Set([...applied, ...partsIn(wanted ?? {})]);
-  const checksOf = (body: Body, isOwn: boolean): Body[] =>
+  const checksOf = (body: RecordBody, isOwn: boolean): RecordBody[] =>
     listIn(body, "Checks").filter((check) => own.has(partOfCheck(check)) === isOwn);
-  const share = (isOwn: boolean): Body => {
+  const share = (isOwn: boolean): RecordBody => {
     const maps = MAPS.map((field) => {
       const pairs = Object.entries(node.body[field] ?? {}).filter(([key]) => own.has(`${field}.${key}`) === isOwn);
       return [field, Object.fromEntries(pairs)];

@@ -1,24 +1,24 @@
 // Who else lists a record, in this datacenter or in another.
 import { identityOf } from "../folder/layer.ts";
-import { type Entry, isSecretEntry, type Ledger, namedBy } from "../ledger.ts";
+import { type LedgerEntry, isSecretEntry, type Ledger, namedBy } from "../ledger.ts";
 import { idOf, type Named } from "../types.ts";
-import { type Federation, isGlobal } from "./datacenters.ts";
+import { type SiblingDatacenters, isGlobal } from "./datacenters.ts";
 
 /** A stack in one datacenter. */
-export interface Owner {
+export interface OwningStack {
   readonly stack: string;
   readonly datacenter: string;
 }
 
 /** All ledgers, as one stack sees them. */
 export class Owners {
-  readonly #me: Owner;
+  readonly #me: OwningStack;
   readonly #primary: string;
   readonly #own = new Set<string>();
-  readonly #rivals = new Map<string, Owner>();
-  readonly #secrets = new Map<string, Entry>();
+  readonly #rivals = new Map<string, OwningStack>();
+  readonly #secrets = new Map<string, LedgerEntry>();
 
-  constructor(me: Owner, ledger: Ledger, { primary, ledgers }: Federation) {
+  constructor(me: OwningStack, ledger: Ledger, { primary, ledgers }: SiblingDatacenters) {
     this.#me = me;
     this.#primary = primary;
     const others = [...ledgers].sort(([a], [b]) => (this.#precedes(a, b) ? -1 : 1));
@@ -36,19 +36,19 @@ export class Owners {
   }
 
   /** Another stack that lists the record. */
-  rivalFor(named: Named): Owner | undefined {
+  rivalFor(named: Named): OwningStack | undefined {
     return this.#rivals.get(identityOf(named));
   }
 
   /** The other stack that owns the record. Version 0.3.0 let two datacenters list one, so they have an order. */
-  ownerOf(named: Named): Owner | undefined {
+  ownerOf(named: Named): OwningStack | undefined {
     const rival = this.rivalFor(named);
     const isMine = this.#own.has(idOf(named)) && !(rival && this.#precedes(rival.datacenter, this.#me.datacenter));
     return isMine ? undefined : rival;
   }
 
   /** The entry by which any stack says that the record holds a secret. */
-  secretIn(named: Named): Entry | undefined {
+  secretIn(named: Named): LedgerEntry | undefined {
     return this.#secrets.get(identityOf(named));
   }
 

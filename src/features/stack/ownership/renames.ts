@@ -5,7 +5,7 @@ import { addTo } from "../impact/requests.ts";
 import { hasId, type Present } from "../kinds/kind.ts";
 import { type Entries, namedBy } from "../ledger.ts";
 import type { State } from "../state.ts";
-import { type Body, idOf, type Named, type StackRecord } from "../types.ts";
+import { type RecordBody, idOf, type Named, type StackRecord } from "../types.ts";
 
 const aliasOf = (found: Present, name: string): Present => ({
   ...found,
@@ -19,7 +19,7 @@ function grantsOf({ kind, body }: StackRecord, policies: ReadonlyMap<string, str
   const names = listIn(body, "Policies").map(({ Name }) => policies.get(String(Name)) ?? String(Name));
   const rest = Object.entries(pruned(without(body, "Description", "Policies"))).map(([field, value]) => [
     field,
-    Array.isArray(value) ? value.map((each) => hashOf({ kind, name: "" }, each as Body)).sort() : value,
+    Array.isArray(value) ? value.map((each) => hashOf({ kind, name: "" }, each as RecordBody)).sort() : value,
   ]);
   return hashOf({ kind, name: "" }, { ...Object.fromEntries(rest), names: names.sort() });
 }
@@ -67,7 +67,7 @@ export function withAliases(live: State, owned: Entries, isUnclaimed: (named: Na
 }
 
 /** A role reads differently after each step that renames one of its policies. These are its bodies on that way. */
-export function asPoliciesAreRenamed(role: Body, steps: readonly Named[], live: State): Body[] {
+export function asPoliciesAreRenamed(role: RecordBody, steps: readonly Named[], live: State): RecordBody[] {
   const names = new Set(listIn(role, "Policies").map(({ Name }) => String(Name)));
   return steps.flatMap((step) => {
     const old = step.kind === "policy" ? live.get(idOf(step))?.aliasOf : undefined;

@@ -10,16 +10,21 @@ import { addTo } from "../impact/requests.ts";
 import type { Present } from "../kinds/kind.ts";
 import { namedBy } from "../ledger.ts";
 import { KIND_APIS } from "../state.ts";
-import type { Survey } from "../survey.ts";
+import type { StackSurvey } from "../survey.ts";
 import { idOf, type Named, type Stack, type Waivers } from "../types.ts";
 import { isGlobal } from "./datacenters.ts";
 import { valuesIn } from "./node-parts.ts";
-import type { Owner } from "./owners.ts";
+import type { OwningStack } from "./owners.ts";
 
 const LISTED_MAX = 5;
 
 /** Adds stops and notes to the plan. */
-export async function addOwnership(stack: Stack, survey: Survey, compared: Compared, waivers: Waivers): Promise<void> {
+export async function addOwnership(
+  stack: Stack,
+  survey: StackSurvey,
+  compared: Compared,
+  waivers: Waivers,
+): Promise<void> {
   const { plan } = compared;
   addOwners(stack, survey, compared);
   addUnasked(survey, compared);
@@ -30,10 +35,10 @@ export async function addOwnership(stack: Stack, survey: Survey, compared: Compa
   plan.stops.push(...(await brokenDependents(survey, compared, waivers)).slice(0, LISTED_MAX));
 }
 
-const wordsFor = ({ stack, datacenter }: Owner, here: string): string =>
+const wordsFor = ({ stack, datacenter }: OwningStack, here: string): string =>
   `stack ${quote(stack)}${datacenter === here ? "" : ` in the datacenter ${quote(datacenter)}`}`;
 
-function addOwners(stack: Stack, { datacenter, owners }: Survey, { plan, borrowed }: Compared): void {
+function addOwners(stack: Stack, { datacenter, owners }: StackSurvey, { plan, borrowed }: Compared): void {
   const used = new Map<string, Named[]>();
   const disputed = new Map<string, Named[]>();
   for (const { record, isSame } of borrowed) {
@@ -56,7 +61,7 @@ function addOwners(stack: Stack, { datacenter, owners }: Survey, { plan, borrowe
   }
 }
 
-function addUnasked({ federation: { primary, unasked }, owners }: Survey, { plan, borrowed }: Compared): void {
+function addUnasked({ federation: { primary, unasked }, owners }: StackSurvey, { plan, borrowed }: Compared): void {
   const unsure = borrowed.filter(({ record }) => owners.ownerOf(record) === undefined);
   const written = plan.changes.filter((change) => isGlobal(change) && change.action !== "keep");
   if (unasked.size === 0 || unsure.length + written.length === 0) return;
@@ -74,7 +79,7 @@ function addUnasked({ federation: { primary, unasked }, owners }: Survey, { plan
 }
 
 /** A typo in release.txt must not delete the record that it was meant to keep. */
-function addIdleReleases({ releases = [] }: Stack, { ledger, owners }: Survey, { plan }: Compared): void {
+function addIdleReleases({ releases = [] }: Stack, { ledger, owners }: StackSurvey, { plan }: Compared): void {
   const listed = releases.length === 0 ? [] : ledger.all.map(({ id }) => namedBy(id));
   const idle = releases.filter((line) => !owners.rivalFor(line) && !listed.some((each) => isReleasedBy(line, each)));
   const deleted = new Set(plan.changes.filter(({ action }) => action === "delete").map(({ kind }) => kind));
@@ -88,7 +93,7 @@ function addIdleReleases({ releases = [] }: Stack, { ledger, owners }: Survey, {
 }
 
 /** A service without an address of its own has its node's. */
-function addMovedServices({ live, owned }: Survey, { plan }: Compared): void {
+function addMovedServices({ live, owned }: StackSurvey, { plan }: Compared): void {
   const guests = new Map<unknown, Named[]>();
   for (const each of live.values())
     if (each.kind === "service" && !owned.has(idOf(each))) addTo(guests, each.body["Node"], each);
@@ -98,7 +103,7 @@ function addMovedServices({ live, owned }: Survey, { plan }: Compared): void {
 }
 
 /** A service's file must name its node, which does not mean that its author wants to change that. */
-function contradictedNodes({ live, owned }: Survey, { plan }: Compared): string[] {
+function contradictedNodes({ live, owned }: StackSurvey, { plan }: Compared): string[] {
   const inUse = new Set([...live.values()].flatMap((each) => (owned.has(idOf(each)) ? [] : [each.body["Node"]])));
   return plan.changes.flatMap((change) => {
     const { kind, name, isAdopted, before, after } = change;
@@ -115,7 +120,7 @@ function contradictedNodes({ live, owned }: Survey, { plan }: Compared): string[
 }
 
 /** A check's ID is unique on its node, so writing it would take the check from its present holder. */
-function takenChecks({ records }: Stack, { live, named, leaving }: Survey): string[] {
+function takenChecks({ records }: Stack, { live, named, leaving }: StackSurvey): string[] {
   const own = new Set(named.map(idOf).filter((id) => !leaving.has(id)));
   const keysOf = ({ kind, name, body }: Named & Pick<Present, "body">, checks = listIn(body, "Checks")): string[] =>
     checks.map(({ CheckID }) => JSON.stringify([kind === "node" ? name : body["Node"], CheckID]).toLowerCase());
@@ -134,7 +139,7 @@ function takenChecks({ records }: Stack, { live, named, leaving }: Survey): stri
 }
 
 /** The roles and binding rules of others that name a record which the plan deletes or renames. */
-async function brokenDependents(survey: Survey, { plan }: Compared, { overwrite }: Waivers): Promise<string[]> {
+async function brokenDependents(survey: StackSurvey, { plan }: Compared, { overwrite }: Waivers): Promise<string[]> {
   const { api, live, named, leaving, owners, datacenter } = survey;
   const lost = new Map<string, "deletes" | "renames">();
   for (const { kind, name, action } of plan.changes) {

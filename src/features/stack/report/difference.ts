@@ -7,13 +7,13 @@ import { isObject } from "../../../util/is-object.ts";
 import { JsonError, parseJson } from "../../../util/json.ts";
 import { alignedLines } from "../../history/commands/text-diff.ts";
 import { valueOfKey } from "../secrets.ts";
-import type { Body, Change } from "../types.ts";
+import type { RecordBody, PlannedChange } from "../types.ts";
 import { cut } from "./safe-text.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "shown as removed" }>;
 
 /** `brief` stands beside the record's name. Each of `lines` starts with "-", "+", "~" or a space, and then a space. */
-export interface Difference {
+export interface RecordDifference {
   readonly brief: string;
   readonly lines: readonly string[];
 }
@@ -25,7 +25,7 @@ const CONTEXT_LINES = 2;
 const LEAD_CHARS = 20;
 
 /** It contains users' text as it is. */
-export function differenceOf(change: Change): Difference {
+export function differenceOf(change: PlannedChange): RecordDifference {
   const { kind, action, before, after, isSecret, isBeforeHidden: isHidden } = change;
   if (action === "keep" || after === null) return { brief: "", lines: [] };
   if (isSecret) return { brief: "secret, not shown", lines: [] };
@@ -36,7 +36,8 @@ export function differenceOf(change: Change): Difference {
     return { brief, lines: [...lines, ...flags, ...fieldLines("ExpiresAt", before?.["ExpiresAt"], undefined)] };
   }
   const hidden = kind === "policy" ? ["Rules"] : kind === "config" ? ["Kind", "Name"] : [];
-  const rest = (body: Body): Body => Object.fromEntries(Object.entries(body).filter(([key]) => !hidden.includes(key)));
+  const rest = (body: RecordBody): RecordBody =>
+    Object.fromEntries(Object.entries(body).filter(([key]) => !hidden.includes(key)));
   const splits = before === null ? splitsOf(after) : "";
   if (splits !== "") hidden.push("Splits");
   const fields = before === null ? newFields("", rest(after)) : fieldLines("", rest(before), rest(after));
@@ -48,7 +49,7 @@ const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) && !bytes.in
 const sizeOf = (bytes: Uint8Array): string =>
   `${count(bytes.length, "byte")} of ${textOf(bytes) === null ? "binary data" : "text"}`;
 
-function valueDifference(before: Uint8Array | null, after: Uint8Array): Difference {
+function valueDifference(before: Uint8Array | null, after: Uint8Array): RecordDifference {
   if (sameData(before, after)) return { brief: "", lines: [] };
   const old = before === null ? "" : textOf(before);
   const next = textOf(after);
@@ -77,9 +78,9 @@ function structureOf(value: string): object | null {
 }
 
 /** "v1 90%, v2 10%", if that is all that a few splits say. */
-function splitsOf({ Kind, Name, Splits }: Body): string {
+function splitsOf({ Kind, Name, Splits }: RecordBody): string {
   if (Kind !== "service-splitter" || !Array.isArray(Splits) || Splits.length > 4) return "";
-  const parts = (Splits as Body[]).map(({ Weight = 0, Service, ServiceSubset, ...rest }) => {
+  const parts = (Splits as RecordBody[]).map(({ Weight = 0, Service, ServiceSubset, ...rest }) => {
     const target = [Service === Name ? "" : Service, ServiceSubset].filter(Boolean).join(" ") || Name;
     return newFields("", rest).length > 0 ? "" : `${target} ${Weight}%`;
   });
@@ -109,7 +110,7 @@ function wholeLines(sign: string, path: string, value: unknown): string[] {
 }
 
 /** A new record's fields, without the empty ones that a server fills in. */
-const newFields = (path: string, body: Body): string[] =>
+const newFields = (path: string, body: RecordBody): string[] =>
   Object.entries(body).flatMap(([key, value]) =>
     ["null", '""', "{}", "[]"].includes(json(value)) ? [] : wholeLines("+", below(path, key), value),
   );

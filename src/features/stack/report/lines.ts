@@ -1,11 +1,11 @@
 // The lines that the terminal and Markdown share. Users' text in them is safe, and never starts a line.
 import { count, numbers } from "../../../causes/words.ts";
-import type { Change, StackPlan } from "../types.ts";
+import type { PlannedChange, StackPlan } from "../types.ts";
 import { differenceOf } from "./difference.ts";
 import { cut, visible } from "./safe-text.ts";
 
 /** A line, which its sign gives a colour. An inner one belongs to the change above it. */
-export interface Line {
+export interface ReportLine {
   readonly sign: string;
   readonly text: string;
   readonly isInner: boolean;
@@ -22,7 +22,7 @@ export const DETAILED_MAX = 200;
 export const SEE_ALL = "-format=json has everything.";
 
 /** The classes of changes, with what a reviewer must not miss first. */
-const CLASSES: readonly [one: string, many: string, has: (change: Change) => boolean][] = [
+const CLASSES: readonly [one: string, many: string, has: (change: PlannedChange) => boolean][] = [
   ["record changed by hand", "records changed by hand", ({ isChangedByHand }) => isChangedByHand],
   ["deletion", "deletions", ({ action }) => action === "delete"],
   ["change with a note", "changes with notes", ({ notes }) => notes.length > 0],
@@ -30,23 +30,24 @@ const CLASSES: readonly [one: string, many: string, has: (change: Change) => boo
   ["addition", "additions", ({ action }) => action === "add"],
   ["record that stays as it is", "records that stay as they are", () => true],
 ];
-const classOf = (change: Change): number => CLASSES.findIndex(([, , has]) => has(change));
+const classOf = (change: PlannedChange): number => CLASSES.findIndex(([, , has]) => has(change));
 
 /** It is changed by hand, is deleted, or has a note. */
-export const isWeighty = (change: Change): boolean => classOf(change) < 3;
+export const isWeighty = (change: PlannedChange): boolean => classOf(change) < 3;
 
 /** The changes, with those first that a reviewer must not miss. */
-export const byWeight = (changes: readonly Change[]): Change[] => changes.toSorted((a, b) => classOf(a) - classOf(b));
+export const byWeight = (changes: readonly PlannedChange[]): PlannedChange[] =>
+  changes.toSorted((a, b) => classOf(a) - classOf(b));
 
 /** Such as "3 deletions" and "1 addition". */
-export function countsOf(changes: readonly Change[]): string[] {
+export function countsOf(changes: readonly PlannedChange[]): string[] {
   const amounts = CLASSES.map(() => 0);
   for (const change of changes) amounts[classOf(change)]! += 1;
   return CLASSES.flatMap(([one, many], at) => (amounts[at] === 0 ? [] : count(amounts[at]!, one, many)));
 }
 
 /** A change's own line, what differs if it `isDetailed`, and its notes. */
-export function linesOf(change: Change, isDetailed: boolean): Line[] {
+export function linesOf(change: PlannedChange, isDetailed: boolean): ReportLine[] {
   const { kind, name, action, before, isAdopted, isChangedByHand, notes } = change;
   const { brief, lines } = isDetailed ? differenceOf(change) : { brief: "", lines: [] };
   const title = visible(kind === "config" ? name.replace("/", " ") : `${kind} ${name}`);

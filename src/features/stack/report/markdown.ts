@@ -1,8 +1,8 @@
 // A plan for a comment on a pull request. All users' text is in fenced blocks, where nothing is markup or a mention:
 // https://github.github.com/gfm/#fenced-code-blocks
 import { count } from "../../../causes/words.ts";
-import type { Change, StackPlan } from "../types.ts";
-import { byWeight, countsOf, DETAILED_MAX, type Line, linesOf, SEE_ALL, summaryOf } from "./lines.ts";
+import type { PlannedChange, StackPlan } from "../types.ts";
+import { byWeight, countsOf, DETAILED_MAX, type ReportLine, linesOf, SEE_ALL, summaryOf } from "./lines.ts";
 import { cut, visible } from "./safe-text.ts";
 
 /** GitHub takes 65,536 characters. The rest is for headings, fences and the words that a workflow adds. */
@@ -14,7 +14,7 @@ const REMARKS_CHARS_MAX = 12_000;
 const sizeOf = (lines: readonly string[]): number => lines.reduce((sum, { length }) => sum + length + 1, 0);
 
 /** The sign comes first, which is where GitHub looks for the colour. */
-const written = ({ sign, text, isInner }: Line): string =>
+const written = ({ sign, text, isInner }: ReportLine): string =>
   cut(`${sign}${isInner ? "     " : " "}${text}`, LINE_CHARS_MAX);
 
 function fenced(language: string, lines: readonly string[]): string[] {
@@ -36,8 +36,8 @@ function firstRemarks(sign: string, remarks: readonly string[]): string[] {
 }
 
 /** Names come before content: a change shows what differs only in the room that the list leaves. */
-function fitted(ranked: readonly Change[], room: number): { shown: Map<Change, string[]>; bare: number } {
-  const shown = new Map<Change, string[]>();
+function fitted(ranked: readonly PlannedChange[], room: number): { shown: Map<PlannedChange, string[]>; bare: number } {
+  const shown = new Map<PlannedChange, string[]>();
   for (const change of ranked) {
     const lines = linesOf(change, false).map(written);
     if (sizeOf(lines) > room) break;

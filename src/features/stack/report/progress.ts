@@ -20,14 +20,14 @@ const isCapable = (io: Streams, stream: "stdout" | "stderr"): boolean =>
 export const usesColour = (io: Streams): boolean => isCapable(io, "stdout") && !io.env["NO_COLOR"];
 
 /** Call `end` before any other output. A later `step` begins new work. */
-export interface Progress {
+export interface ProgressLine {
   /** @param total 0 if it is not known. */
   step(what: string, done: number, total: number): void;
   end(): void;
 }
 
 /** One line that is redrawn in a terminal, and a line every ten seconds anywhere else. */
-export function progressOf(io: Streams & Pick<CliIo, "stderr" | "now">): Progress {
+export function progressOf(io: Streams & Pick<CliIo, "stderr" | "now">): ProgressLine {
   const isInPlace = isCapable(io, "stderr");
   const quietMs = isInPlace ? QUIET_MS : LINE_MS;
   let dueAt: number | null = io.now() + quietMs;

@@ -1,6 +1,6 @@
 // A plan for a terminal or a log. The summary and the stops come last, where the eye ends.
 import type { StackPlan } from "../types.ts";
-import { byWeight, countsOf, DETAILED_MAX, isWeighty, type Line, linesOf, SEE_ALL, summaryOf } from "./lines.ts";
+import { byWeight, countsOf, DETAILED_MAX, isWeighty, type ReportLine, linesOf, SEE_ALL, summaryOf } from "./lines.ts";
 import { visible } from "./safe-text.ts";
 
 /** Beyond this many changes, only the weighty ones are listed. */
@@ -11,7 +11,7 @@ const COLOURS: Readonly<Record<string, string>> = { "+": "32", "-": "31", "~": "
 /** The report, without a final line break. */
 export function terminalReport(plan: StackPlan, colour: boolean): string {
   const paint = (code: string, text: string): string => (colour ? `\u001b[${code}m${text}\u001b[0m` : text);
-  const written = ({ sign, text, isInner }: Line): string =>
+  const written = ({ sign, text, isInner }: ReportLine): string =>
     (isInner ? "    " : "") + paint(COLOURS[sign]!, `${sign} ${text}`);
   const ranked = byWeight(plan.changes);
   const detailed = new Set(ranked.filter(({ after }) => after !== null).slice(0, DETAILED_MAX));

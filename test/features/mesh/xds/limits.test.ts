@@ -1,7 +1,7 @@
 // What streams can make an agent keep, ask and log.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Feed } from "../../../../src/features/mesh/xds/feed/feed.ts";
+import { XdsFeed } from "../../../../src/features/mesh/xds/feed/feed.ts";
 import { KEPT_MS } from "../../../../src/features/mesh/xds/feed/kept-clients.ts";
 import { REFUSED_MAX } from "../../../../src/features/mesh/xds/name-filter.ts";
 import type { HostFacts } from "../../../../src/platform.ts";
@@ -21,7 +21,7 @@ const linesOf = ({ platform }: TestAgent) => platform.logs.filter(({ module }) =
 
 interface Scene {
   server: TestAgent;
-  feed: Feed;
+  feed: XdsFeed;
   /** The arguments of each read. */
   reads: string[];
   /** Reads of these endpoints fail. */
@@ -37,8 +37,8 @@ const withScene = (use: (scene: Scene) => Promise<void>, options: TestAgentOptio
       Service: { Service: "api", Port: 1 },
     });
     const scene = { server, reads: [], failing: { endpoints: null } } as unknown as Scene;
-    const { join } = Feed.prototype;
-    Feed.prototype.join = function (...words) {
+    const { join } = XdsFeed.prototype;
+    XdsFeed.prototype.join = function (...words) {
       scene.feed = this;
       return join.apply(this, words);
     };
@@ -47,7 +47,7 @@ const withScene = (use: (scene: Scene) => Promise<void>, options: TestAgentOptio
       await until(server, () => scene.feed);
       first.handler.closed();
     } finally {
-      Feed.prototype.join = join;
+      XdsFeed.prototype.join = join;
     }
     server.agent.route.detour = {
       async query({ endpoint, args }, here) {

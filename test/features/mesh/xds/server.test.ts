@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Feed } from "../../../../src/features/mesh/xds/feed/feed.ts";
+import { XdsFeed } from "../../../../src/features/mesh/xds/feed/feed.ts";
 import { KEPT_MS } from "../../../../src/features/mesh/xds/feed/kept-clients.ts";
 import { LiveSource } from "../../../../src/features/mesh/xds/feed/live-source.ts";
-import type { Built, Mesh, Source } from "../../../../src/features/mesh/xds/resources/source.ts";
+import type { Built, Mesh, XdsSource } from "../../../../src/features/mesh/xds/resources/source.ts";
 import { openStream } from "../../../../src/features/mesh/xds/server.ts";
 import { loadWire } from "../../../../src/features/mesh/xds/wire/messages.ts";
 import type { XdsClient } from "../../../../src/types/xds.ts";
@@ -30,7 +30,7 @@ async function until(server: TestAgent, holds: () => unknown): Promise<void> {
   await server.settle();
 }
 
-const sourceOf = (build: (mesh: Mesh) => Built | null): Source => ({
+const sourceOf = (build: (mesh: Mesh) => Built | null): XdsSource => ({
   key: "test",
   *build(mesh) {
     yield 1;
@@ -229,7 +229,7 @@ test("bad input ends only its own stream, with a reason", () =>
 
 test("a source that throws or cannot be encoded keeps its result, says why, and recovers", () =>
   withServer(async (server) => {
-    const feed = new Feed(server.agent, (await loadWire()).encodeInSteps);
+    const feed = new XdsFeed(server.agent, (await loadWire()).encodeInSteps);
     const watcher = { changed() {}, end: () => assert.fail() };
     const build = (mesh: Mesh): Built | null => {
       const entry = mesh.entry("service-defaults", "api");
@@ -256,7 +256,7 @@ test("a source that throws or cannot be encoded keeps its result, says why, and 
 
 test("a source that waits although it has all its readings gets fresh ones", () =>
   withServer(async (server) => {
-    const feed = new Feed(server.agent, (await loadWire()).encodeInSteps);
+    const feed = new XdsFeed(server.agent, (await loadWire()).encodeInSteps);
     const watcher = { changed() {}, end: () => assert.fail() };
     const seen = new Set<unknown>();
     const build = (mesh: Mesh) => {
@@ -331,7 +331,7 @@ test("an upstream that the token may not read does not end a sidecar's stream wh
 
 test("a token that needs too many readings loses its stream, and nothing is left", () =>
   withServer(async (server) => {
-    const feed = new Feed(server.agent, () => assert.fail());
+    const feed = new XdsFeed(server.agent, () => assert.fail());
     let ended = "";
     const watcher = { changed() {}, end: (status: string) => void (ended = status) };
     const token = feed.join(ROOT, watcher);
@@ -380,15 +380,15 @@ test("a sidecar whose intentions cannot be built loses its inbound listener unti
         .sort()
         .join();
     await until(server, () => directions() === "INBOUND,OUTBOUND");
-    const { encode } = Feed.prototype;
-    Feed.prototype.encode = function (resource, last) {
+    const { encode } = XdsFeed.prototype;
+    XdsFeed.prototype.encode = function (resource, last) {
       return JSON.stringify(resource).includes("poison") ? assert.fail("a bug") : encode.call(this, resource, last);
     };
     try {
       await intend(server, "poison");
       await until(server, () => directions() === "OUTBOUND");
     } finally {
-      Feed.prototype.encode = encode;
+      XdsFeed.prototype.encode = encode;
     }
     assert.match(JSON.stringify((await clientsOf(server))[0]!.Problems), /no inbound listener.*a bug/);
     await intend(server, "harmless");

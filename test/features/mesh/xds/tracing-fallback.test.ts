@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { byKind, type Item, type Offer } from "../../../../src/features/mesh/xds/offer.ts";
 import { USUAL_TRACING } from "../../../../src/features/mesh/xds/resources/sidecar/listeners.ts";
-import type { Resource } from "../../../../src/features/mesh/xds/resources/source.ts";
+import type { XdsResource } from "../../../../src/features/mesh/xds/resources/source.ts";
 import { TracingFallback } from "../../../../src/features/mesh/xds/tracing-fallback.ts";
 import { finish, type Work } from "../../../../src/util/interruptible-work.ts";
 
@@ -12,7 +12,7 @@ const itemOf = (name: string, body: object) => ({ name, hash: ++hash, json: JSON
 const listener = (name: string, tracing?: object): Item =>
   itemOf(name, { filter_chains: [{ filters: [{ typed_config: { tracing } }] }] });
 
-function* encode({ name, body }: Resource): Work<Item> {
+function* encode({ name, body }: XdsResource): Work<Item> {
   yield 1;
   return itemOf(name, body);
 }

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { listenHttp } from "../../../../runtimes/node/http.ts";
 import { Intake } from "../../../../runtimes/node/http/intake.ts";
-import type { Arrival } from "../../../../runtimes/node/sockets/connection.ts";
+import type { AcceptTime } from "../../../../runtimes/node/sockets/connection.ts";
 import { acceptedCount } from "../../../../runtimes/node/sockets/open-port.ts";
 import { reply } from "../../../../src/http/reply.ts";
 import { eventually } from "../../../support/eventually.ts";
@@ -85,7 +85,7 @@ test("once a connection is overdue, new ones pass it, and only reads and outdate
   let nowMs = performance.now();
   t.mock.method(performance, "now", () => nowMs);
   const intake = new Intake();
-  const started = new Map<number, Arrival>();
+  const started = new Map<number, AcceptTime>();
   for (let n = 0; n < 1000; n++, nowMs += 4) intake.startInTurn((arrival) => started.set(n, arrival));
   while (started.size === 32) await new Promise(setImmediate);
   assert.deepEqual(

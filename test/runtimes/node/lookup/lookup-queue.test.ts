@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { type Forecast, LookupQueue } from "../../../../runtimes/node/lookup/lookup-queue.ts";
+import { type LookupForecast, LookupQueue } from "../../../../runtimes/node/lookup/lookup-queue.ts";
 import { eventually } from "../../../support/eventually.ts";
 
 const FOUND = [{ address: "10.0.0.1", family: 4 }];
 
 /** A queue with two threads. The system holds each name that starts with "silent" until it is released. */
-function queueWith(t: TestContext, forecasts: Record<string, Forecast> = {}) {
+function queueWith(t: TestContext, forecasts: Record<string, LookupForecast> = {}) {
   const asked: string[] = [];
   const foreseen: string[] = [];
   const held: (() => void)[] = [];

@@ -12,7 +12,7 @@ import { withGossip } from "../../../../runtimes/node/peers/gossip-client.ts";
 import { listenGossip } from "../../../../runtimes/node/peers/gossip-listener.ts";
 import { dialledPeers, listenPeers } from "../../../../runtimes/node/peers.ts";
 import type { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";
-import { Outgoing } from "../../../../runtimes/node/tls/agent-connections.ts";
+import { OutgoingConnections } from "../../../../runtimes/node/tls/agent-connections.ts";
 import type { StreamPeers } from "../../../../runtimes/peer-streams.ts";
 import type { Peers, RunningAgent } from "../../../../src/index.ts";
 import { decodeReply, encodeAnswer } from "../../../../src/rpc/envelope.ts";
@@ -56,7 +56,7 @@ async function refused(calling: Promise<unknown>, message: RegExp, code = "unrea
 }
 
 async function withStreams(tls: NodeTls, address: string): Promise<{ peers: StreamPeers }> {
-  const peers = new Outgoing(tls.state, () => {}).peers(FORWARD) as StreamPeers;
+  const peers = new OutgoingConnections(tls.state, () => {}).peers(FORWARD) as StreamPeers;
   await Promise.allSettled([call({ peers }, address, FORWARD)]);
   await eventually("the stream", () => peers.open === 1);
   return { peers };

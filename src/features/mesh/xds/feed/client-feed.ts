@@ -2,11 +2,11 @@
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { type ByKind, byKind, isReal, type Item, type Offer } from "../offer.ts";
 import { sourceOfName } from "../resources/proxyless.ts";
-import type { Admitted, ResourceKind, Source } from "../resources/source.ts";
+import type { AdmittedSources, ResourceKind, XdsSource } from "../resources/source.ts";
 import { NOT_REGISTERED, proxySource } from "../resources/sources.ts";
 import { BYTES } from "./budget.ts";
-import type { Feed } from "./feed.ts";
-import { LiveSource, type Watcher } from "./live-source.ts";
+import type { XdsFeed } from "./feed.ts";
+import { LiveSource, type SourceWatcher } from "./live-source.ts";
 import { startNow } from "./sliced-job.ts";
 import type { TokenFeed } from "./token-feed.ts";
 import { type Routing, workingRouting } from "./working-routes.ts";
@@ -26,7 +26,7 @@ function dropInbound(listeners: Map<string, Item>): void {
 }
 
 /** The names that a client asks for, and what it was sent. */
-export type Asked = ByKind<{ readonly names: ReadonlySet<string>; readonly sent?: ReadonlyMap<string, Item> }>;
+export type Subscriptions = ByKind<{ readonly names: ReadonlySet<string>; readonly sent?: ReadonlyMap<string, Item> }>;
 
 /** What an offer consists of so far. */
 interface Found {
@@ -35,7 +35,7 @@ interface Found {
   readonly behind: Set<string>;
   readonly unread: Map<string, "loading" | "failing">;
   readonly withheld: Set<ResourceKind>;
-  admitted: Admitted | null;
+  admitted: AdmittedSources | null;
   isClosed: boolean;
   /** The number of sources and items, and what the sources take. */
   count: number;
@@ -43,14 +43,14 @@ interface Found {
 }
 
 /** The sources of one stream. */
-export class ClientFeed implements Watcher {
+export class ClientFeed implements SourceWatcher {
   sources: Set<LiveSource> = new Set();
   /** A sidecar's main source, once it has had an offer. */
   proxy: LiveSource | null = null;
   /** True while a sidecar's intentions cannot be built. It loses its inbound listeners, rather than obey old ones. */
   isClosed = false;
   /** Who gets into a sidecar's service by the last offer, or null while that is not known. */
-  admitted: Admitted | null = null;
+  admitted: AdmittedSources | null = null;
   /** True if the last offer had resources that the token may read. */
   isServed = false;
   /** About what the sources of the last offer take. */
@@ -58,17 +58,17 @@ export class ClientFeed implements Watcher {
   /** True if the last offer followed clusters only because the client still has them. */
   followsOldClusters = false;
   /** The stream, or what is kept of it. */
-  owner: Watcher;
-  readonly #feed: Feed;
+  owner: SourceWatcher;
+  readonly #feed: XdsFeed;
   readonly #token: TokenFeed;
-  readonly #proxySource: Source | null;
+  readonly #proxySource: XdsSource | null;
   /** The parts of each cluster that a sidecar was offered. */
-  readonly #partsOf: WeakMap<Item, readonly Source[]> | null;
+  readonly #partsOf: WeakMap<Item, readonly XdsSource[]> | null;
   /** The offer's own part of the budget. */
   #heldBytes = 0;
 
   /** @param proxyId null unless the client is a sidecar. */
-  constructor(feed: Feed, token: TokenFeed, owner: Watcher, proxyId: string | null) {
+  constructor(feed: XdsFeed, token: TokenFeed, owner: SourceWatcher, proxyId: string | null) {
     this.#feed = feed;
     this.#token = token;
     this.owner = owner;
@@ -90,7 +90,7 @@ export class ClientFeed implements Watcher {
   }
 
   /** Starts the sources that are needed now, and leaves the others. @throws LimitReached */
-  *offer(asked: Asked): Work<Offer> {
+  *offer(asked: Subscriptions): Work<Offer> {
     const found: Found = {
       sources: new Set(),
       items: byKind(() => new Map()),
@@ -145,7 +145,7 @@ export class ClientFeed implements Watcher {
     this.#heldBytes = bytes;
   }
 
-  #watch(source: Source): LiveSource {
+  #watch(source: XdsSource): LiveSource {
     const live = LiveSource.watch(this.#feed, this.#token, source, this);
     // At once, so that `stop` leaves it even if the offer is never finished.
     this.sources.add(live);
@@ -190,7 +190,7 @@ export class ClientFeed implements Watcher {
   }
 
   /** A sidecar keeps a cluster while a route may name it, for example after it has rejected the next one. */
-  *#addOldClusters({ cluster }: Asked, found: Found): Work<void> {
+  *#addOldClusters({ cluster }: Subscriptions, found: Found): Work<void> {
     const offered = found.items.cluster;
     const old = [...(cluster.sent?.values() ?? [])].filter(({ name }) => !offered.has(name));
     this.followsOldClusters = old.length > 0;
@@ -200,7 +200,7 @@ export class ClientFeed implements Watcher {
   }
 
   /** Adds the sources of the names to `found`. Returns the listeners and clusters that they do not give. */
-  *#useNames(asked: Asked, found: Found): Work<Offer["lacking"]> {
+  *#useNames(asked: Subscriptions, found: Found): Work<Offer["lacking"]> {
     const lacking: Offer["lacking"][number][] = [];
     for (const kind of BY_NAME)
       for (const name of asked[kind].names) {

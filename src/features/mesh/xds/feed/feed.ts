@@ -4,10 +4,10 @@ import type { Logger } from "../../../../agent/telemetry/logger.ts";
 import { WorkQueue } from "../../../../host/work-queue.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Item } from "../offer.ts";
-import type { Mesh, Resource } from "../resources/source.ts";
+import type { Mesh, XdsResource } from "../resources/source.ts";
 import { Budget, BYTES, LimitReached } from "./budget.ts";
-import { LiveReading, type Question } from "./live-reading.ts";
-import { type Encode, RecentWork } from "./recent-work.ts";
+import { LiveReading, type ReadRecipe } from "./live-reading.ts";
+import { type ResourceEncoder, RecentWork } from "./recent-work.ts";
 import { type TokenUser, TokenFeed } from "./token-feed.ts";
 
 /** A turn ends after this many rows, or after 4 ms. */
@@ -20,7 +20,7 @@ const LINES_MS = 10_000;
 const LIMITS = { sourcesOfToken: 40_000, readingsOfToken: 25_000, ofAllTokens: 200_000 };
 
 /** The feed of one agent. */
-export class Feed {
+export class XdsFeed {
   readonly agent: Agent;
   readonly log: Logger;
   readonly queue: WorkQueue;
@@ -33,7 +33,7 @@ export class Feed {
   readonly #public = { readings: new Map<string, LiveReading<unknown>>(), bytes: 0 };
   readonly #logged = new Map<string, { sinceMs: number; lines: number; more: number }>();
 
-  constructor(agent: Agent, encode: Encode, canonical?: Mesh["canonical"]) {
+  constructor(agent: Agent, encode: ResourceEncoder, canonical?: Mesh["canonical"]) {
     this.canonical = canonical;
     this.agent = agent;
     this.log = agent.logs.logger("agent.xds");
@@ -67,7 +67,7 @@ export class Feed {
   }
 
   /** Finds or starts a reading. @param token null for a public one. @throws LimitReached */
-  reading<T>(token: TokenFeed | null, key: string, question: () => Question<T>): LiveReading<T> {
+  reading<T>(token: TokenFeed | null, key: string, question: () => ReadRecipe<T>): LiveReading<T> {
     const account = token ?? this.#public;
     const { readings } = account;
     let reading = readings.get(key);
@@ -93,7 +93,7 @@ export class Feed {
   }
 
   /** Returns `last` if the resource has not changed. @throws Error if it is not valid. */
-  encode(resource: Resource, last: Item | undefined): Work<Item> {
+  encode(resource: XdsResource, last: Item | undefined): Work<Item> {
     return this.recent.item(resource, last);
   }
 

@@ -2,9 +2,9 @@
 // what they last said. Readings belong to a token, so only the same token finds them.
 import type { Timer } from "../../../../host/timers.ts";
 import { LimitReached } from "./budget.ts";
-import type { Asked, ClientFeed } from "./client-feed.ts";
-import type { Feed } from "./feed.ts";
-import type { Watcher } from "./live-source.ts";
+import type { Subscriptions, ClientFeed } from "./client-feed.ts";
+import type { XdsFeed } from "./feed.ts";
+import type { SourceWatcher } from "./live-source.ts";
 import { SlicedJob } from "./sliced-job.ts";
 import { ANY_SERVICE, type TokenFeed, type TokenUser } from "./token-feed.ts";
 
@@ -15,7 +15,7 @@ const KEPT_MAX = 1000;
 /** Their part of the budget. */
 const BUDGET_SHARE = 1 / 4;
 
-interface Kept extends Watcher, TokenUser {
+interface Kept extends SourceWatcher, TokenUser {
   readonly isSidecar: boolean;
   readonly token: TokenFeed;
   bytes: number;
@@ -24,17 +24,17 @@ interface Kept extends Watcher, TokenUser {
 
 /** The clients that one agent keeps. */
 export class KeptClients {
-  readonly #feed: Feed;
+  readonly #feed: XdsFeed;
   /** The oldest comes first. */
   readonly #kept = new Map<string, Kept>();
   #bytes = 0;
 
-  constructor(feed: Feed) {
+  constructor(feed: XdsFeed) {
     this.#feed = feed;
   }
 
   /** Takes over the sources of a client that has left, or stops them if it was never served. */
-  add(token: TokenFeed, client: ClientFeed, asked: Asked): void {
+  add(token: TokenFeed, client: ClientFeed, asked: Subscriptions): void {
     if (!client.isServed || token.rights?.meets(ANY_SERVICE) !== true) return client.stop();
     const feed = this.#feed;
     const { timers } = feed.agent;

@@ -35,7 +35,7 @@ export interface Fetched<T> {
 }
 
 /** How to read one value. */
-export interface Question<T> {
+export interface ReadRecipe<T> {
   /** Names it for a person, such as `the intentions of "api"`. Different questions may have the same. */
   readonly about: string;
   /** True if it is asked in another datacenter, which may be down for good. A first read then fails on any error. */
@@ -50,7 +50,7 @@ export interface Question<T> {
 }
 
 /** A source that uses a reading. */
-export interface Reader {
+export interface ReadingSubscriber {
   changed(): void;
   /** The reading has stopped being kept up to date, or is again. */
   lagChanged(): void;
@@ -77,8 +77,8 @@ export class LiveReading<T> {
   isRetired = false;
   /** Of the current value. */
   index = 0;
-  readonly question: Question<T>;
-  readonly readers: Set<Reader> = new Set();
+  readonly question: ReadRecipe<T>;
+  readonly readers: Set<ReadingSubscriber> = new Set();
   current: Reading<T> = { state: "loading" };
   /** What the status should say about it, or "". */
   warning = "";
@@ -91,7 +91,7 @@ export class LiveReading<T> {
   #fingerprint: string | undefined;
 
   /** @param token null for a public one. @param ended called when its last reader has left. */
-  constructor(feed: Feed, token: TokenFeed | null, question: Question<T>, ended: () => void) {
+  constructor(feed: Feed, token: TokenFeed | null, question: ReadRecipe<T>, ended: () => void) {
     this.#feed = feed;
     this.#token = token;
     this.question = question;
@@ -116,7 +116,7 @@ export class LiveReading<T> {
     return isDenied && question.need !== undefined && this.#token?.rights?.meets(question.need) === false;
   }
 
-  leave(reader: Reader): void {
+  leave(reader: ReadingSubscriber): void {
     if (!this.readers.delete(reader) || this.readers.size > 0) return;
     const waiting = this.#onGone ?? [];
     this.#onGone = null;

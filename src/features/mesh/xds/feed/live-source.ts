@@ -3,10 +3,10 @@ import type { Timer } from "../../../../host/timers.ts";
 import type { OperationalError } from "../../../../types/error.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Item } from "../offer.ts";
-import type { RuleProblem, Source } from "../resources/source.ts";
+import type { RuleProblem, XdsSource } from "../resources/source.ts";
 import { BYTES, LimitReached } from "./budget.ts";
-import type { Feed } from "./feed.ts";
-import type { LiveReading, Reader } from "./live-reading.ts";
+import type { XdsFeed } from "./feed.ts";
+import type { LiveReading, ReadingSubscriber } from "./live-reading.ts";
 import { SlicedJob, startNow } from "./sliced-job.ts";
 import { type BuildOutcome, type BuildResult, SourceBuild } from "./source-build.ts";
 import type { TokenFeed } from "./token-feed.ts";
@@ -26,13 +26,13 @@ const NONE: readonly never[] = [];
 type Offered = Pick<LiveSource, "state" | "isBehind" | "items" | "result">;
 
 /** A stream that uses a source. */
-export interface Watcher {
+export interface SourceWatcher {
   changed(): void;
   end(status: "permissionDenied" | "resourceExhausted", message: string): void;
 }
 
 /** One source, for all streams of one token. */
-export class LiveSource implements Reader {
+export class LiveSource implements ReadingSubscriber {
   readonly key: string;
   /** How its last build ended. Unless it was "denied", an earlier result stays. */
   state: "loading" | "built" | "denied" | "broken" = "loading";
@@ -54,9 +54,9 @@ export class LiveSource implements Reader {
   /** About what it takes, with its items and readings. */
   bytes = 0;
   readonly #job: SlicedJob;
-  readonly #watchers = new Set<Watcher>();
-  readonly #source: Source;
-  readonly #feed: Feed;
+  readonly #watchers = new Set<SourceWatcher>();
+  readonly #source: XdsSource;
+  readonly #feed: XdsFeed;
   readonly #token: TokenFeed;
   #readings: readonly LiveReading<unknown>[] = NONE;
   #stall: Timer | null = null;
@@ -64,7 +64,7 @@ export class LiveSource implements Reader {
   #build: SourceBuild | null = null;
 
   /** Finds or starts a source, and adds a watcher to it. @throws LimitReached */
-  static watch(feed: Feed, token: TokenFeed, source: Source, watcher: Watcher): LiveSource {
+  static watch(feed: XdsFeed, token: TokenFeed, source: XdsSource, watcher: SourceWatcher): LiveSource {
     let live = token.sources.get(source.key) as LiveSource | undefined;
     if (live === undefined) {
       feed.admit("sources", token.sources.size, token, BYTES.source(source.key));
@@ -74,7 +74,7 @@ export class LiveSource implements Reader {
     return live;
   }
 
-  constructor(feed: Feed, token: TokenFeed, source: Source) {
+  constructor(feed: XdsFeed, token: TokenFeed, source: XdsSource) {
     this.#feed = feed;
     this.#token = token;
     this.#source = source;
@@ -128,7 +128,7 @@ export class LiveSource implements Reader {
     for (const watcher of Array.from(this.#watchers)) watcher.end("permissionDenied", message);
   }
 
-  leave(watcher: Watcher): void {
+  leave(watcher: SourceWatcher): void {
     if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
     this.#token.sources.delete(this.key);
     this.#feed.size--;

@@ -27,9 +27,9 @@ import { configEntryGet } from "../../endpoints/config-entry.ts";
 import { intentionMatch } from "../../endpoints/intention.ts";
 import { exposedChecksOf } from "../../exposed-checks.ts";
 import { LISTENER_TRACING, notTrusted } from "../resources/raw-json.ts";
-import type { Exposure, Mesh, PreparedInstances, Reading } from "../resources/source.ts";
-import type { Feed } from "./feed.ts";
-import { type Fetched, isUnresolved, type Question } from "./live-reading.ts";
+import type { CheckExposure, Mesh, PreparedInstances, Reading } from "../resources/source.ts";
+import type { XdsFeed } from "./feed.ts";
+import { type Fetched, isUnresolved, type ReadRecipe } from "./live-reading.ts";
 import type { TokenFeed } from "./token-feed.ts";
 
 const SETTINGS_POLL_MS = 30_000;
@@ -38,7 +38,7 @@ const QUERY_POLL_MS = 10_000;
 /** The source that is being built. */
 export interface ReadingUser {
   /** Returns the reading with this key, and starts it if it is new. All tokens share a public one. */
-  use<T>(key: string, question: () => Question<T>, isPublic?: boolean): Reading<T>;
+  use<T>(key: string, question: () => ReadRecipe<T>, isPublic?: boolean): Reading<T>;
   follows(service: string): void;
   /** Its resources show the instances of this service. */
   shows(service: string): void;
@@ -102,7 +102,7 @@ function withTrustedJson(agent: Agent, user: ReadingUser, service: NodeService):
 
 /** The mesh as one token sees it. */
 export function meshFor(
-  feed: Pick<Feed, "agent" | "recent" | "canonical">,
+  feed: Pick<XdsFeed, "agent" | "recent" | "canonical">,
   tokenFeed: TokenFeed,
   user: ReadingUser,
 ): Mesh {
@@ -118,13 +118,13 @@ export function meshFor(
     pick: (value: R) => T,
     origin = local,
   ): Reading<T> => {
-    const fetch: Question<T>["fetch"] = async (read) =>
+    const fetch: ReadRecipe<T>["fetch"] = async (read) =>
       fetchedOf(await route.query(newRequest(endpoint, args, origin, read)), pick);
     return user.use(queryKey(endpoint, args), () => ({ about, fetch }), origin === anybody);
   };
 
   /** Routing needs no certificates, so this creates no authority, and works where that is turned off. */
-  const trustDomain = (): Question<string> => ({
+  const trustDomain = (): ReadRecipe<string> => ({
     about: "the trust domain",
     async fetch(read) {
       const roots = fetchedOf(await route.query(newRequest(caRoots, null, anybody, read)), (ca) => ca.TrustDomain);
@@ -137,7 +137,7 @@ export function meshFor(
     },
   });
 
-  const settings = (): Question<boolean> => ({
+  const settings = (): ReadRecipe<boolean> => ({
     about: "the default intention policy",
     pollMs: SETTINGS_POLL_MS,
     fetch: async () => ({
@@ -146,7 +146,7 @@ export function meshFor(
     }),
   });
 
-  const datacenters = (): Question<readonly string[]> => ({
+  const datacenters = (): ReadRecipe<readonly string[]> => ({
     about: "the list of datacenters",
     pollMs: QUERY_POLL_MS,
     async fetch(_read, last) {
@@ -160,7 +160,7 @@ export function meshFor(
     canonical,
     agentAddress: config.advertiseAddress,
     exposure: (id) =>
-      user.use<Exposure | null>(keyOf("exposure", id), () => ({
+      user.use<CheckExposure | null>(keyOf("exposure", id), () => ({
         about: `the checks of the proxy ${quote(id)}`,
         async fetch(read, last) {
           const checks = exposedChecksOf.get(agent);

@@ -4,7 +4,7 @@ import type { Timers } from "../../../../host/timers.ts";
 import { hex } from "../../../../util/bytes.ts";
 import { SharedWork, type Work } from "../../../../util/interruptible-work.ts";
 import { type Item, usesInSteps } from "../offer.ts";
-import type { Resource } from "../resources/source.ts";
+import type { XdsResource } from "../resources/source.ts";
 import { jsonInSteps } from "../wire/pieces.ts";
 
 const SHARED_MS = 2000;
@@ -14,17 +14,17 @@ const STEP_BYTES = 65_536;
 const ROW_BYTES = 1024;
 
 /** Encodes a resource. */
-export type Encode = (resource: Resource) => Work<Uint8Array>;
+export type ResourceEncoder = (resource: XdsResource) => Work<Uint8Array>;
 
 /** The results of the last two seconds. */
 export class RecentWork {
   readonly #timers: Timers;
-  readonly #encode: Encode;
+  readonly #encode: ResourceEncoder;
   readonly #known = new Map<unknown, unknown>();
   readonly #ids = new WeakMap<object, number>();
   #lastId = 0;
 
-  constructor(timers: Timers, encode: Encode) {
+  constructor(timers: Timers, encode: ResourceEncoder) {
     this.#timers = timers;
     this.#encode = encode;
   }
@@ -43,7 +43,7 @@ export class RecentWork {
   }
 
   /** Returns `last` if the resource has not changed. @throws Error if it is not valid. */
-  *item(resource: Resource, last: Item | undefined): Work<Item> {
+  *item(resource: XdsResource, last: Item | undefined): Work<Item> {
     const { kind, name, body, isStandIn = false, isIncomplete = false } = resource;
     const json = yield* this.first(body, () => new SharedWork(jsonInSteps(body))).join();
     yield 1 + Math.floor(json.length / STEP_BYTES);
@@ -56,7 +56,7 @@ export class RecentWork {
       : { ...item, isStandIn, isIncomplete };
   }
 
-  *#made(resource: Resource, json: string): Work<Item> {
+  *#made(resource: XdsResource, json: string): Work<Item> {
     const { kind, name, isStandIn = false, isIncomplete = false } = resource;
     const bytes = yield* this.#encode(resource);
     const digest = sha256.create();

@@ -1,11 +1,11 @@
 // One build of a source. It spans several turns, and changes nothing that a stream can see: it returns its outcome.
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Item } from "../offer.ts";
-import type { Built, Reading, Resource, Source } from "../resources/source.ts";
+import type { Built, Reading, XdsResource, XdsSource } from "../resources/source.ts";
 import { mapped } from "../resources/steps.ts";
 import { BYTES } from "./budget.ts";
-import type { Feed } from "./feed.ts";
-import type { LiveReading, Question, Reader } from "./live-reading.ts";
+import type { XdsFeed } from "./feed.ts";
+import type { LiveReading, ReadRecipe, ReadingSubscriber } from "./live-reading.ts";
 import { meshFor, type ReadingUser } from "./mesh-reads.ts";
 import type { TokenFeed } from "./token-feed.ts";
 
@@ -36,14 +36,14 @@ export class SourceBuild implements ReadingUser {
   readonly chains: Set<string> = new Set();
   /** The services whose instances it has read. */
   readonly shown: Set<string> = new Set();
-  readonly #feed: Feed;
+  readonly #feed: XdsFeed;
   readonly #token: TokenFeed;
-  readonly #reader: Reader;
+  readonly #reader: ReadingSubscriber;
   /** What it has encoded so far, and holds in the budget. */
   readonly #items: Item[] = [];
 
   /** @param reader hears of changes to every reading that the build uses, and must leave them itself. */
-  constructor(feed: Feed, token: TokenFeed, reader: Reader) {
+  constructor(feed: XdsFeed, token: TokenFeed, reader: ReadingSubscriber) {
     this.#feed = feed;
     this.#token = token;
     this.#reader = reader;
@@ -55,7 +55,7 @@ export class SourceBuild implements ReadingUser {
   }
 
   /** Never throws. `memory` and `earlier` come from the last successful build, whose unchanged items are reused. */
-  *run(source: Source, memory: unknown, earlier: readonly Item[]): Work<BuildOutcome> {
+  *run(source: XdsSource, memory: unknown, earlier: readonly Item[]): Work<BuildOutcome> {
     try {
       const built = yield* source.build(meshFor(this.#feed, this.#token, this), memory);
       if (built === null) return this.#whyNotBuilt();
@@ -73,7 +73,7 @@ export class SourceBuild implements ReadingUser {
     for (const item of this.#items.splice(0)) this.#feed.budget.release(this.#token, item);
   }
 
-  use<T>(key: string, question: () => Question<T>, isPublic: boolean = false): Reading<T> {
+  use<T>(key: string, question: () => ReadRecipe<T>, isPublic: boolean = false): Reading<T> {
     const reading = this.#feed.reading(isPublic ? null : this.#token, key, question);
     reading.readers.add(this.#reader);
     if (!this.readings.has(reading)) this.readings.set(reading, reading.current);
@@ -89,7 +89,7 @@ export class SourceBuild implements ReadingUser {
   }
 
   /** Returns the size of all items. */
-  *#encode(resources: readonly Resource[], earlier: readonly Item[]): Work<number> {
+  *#encode(resources: readonly XdsResource[], earlier: readonly Item[]): Work<number> {
     const known = new Map(yield* mapped(earlier, (item) => [`${item.kind} ${item.name}`, item] as const));
     let bytes = 0;
     for (const resource of resources) {

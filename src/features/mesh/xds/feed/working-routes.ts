@@ -1,7 +1,7 @@
 // Keeps the last listeners and routes that worked, while their successors lead to clusters that cannot be read yet.
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { type ByKind, byKind, type Item } from "../offer.ts";
-import type { ResourceKind, Source } from "../resources/source.ts";
+import type { ResourceKind, XdsSource } from "../resources/source.ts";
 
 /** What a source with listeners or routes offers. */
 export interface Routing {
@@ -9,7 +9,7 @@ export interface Routing {
   readonly build: number;
   readonly items: readonly Item[];
   /** See `Built`. */
-  readonly partsOf: ReadonlyMap<string, readonly Source[]>;
+  readonly partsOf: ReadonlyMap<string, readonly XdsSource[]>;
   /** The kinds of which `items` has an earlier version. */
   readonly withheld?: ReadonlySet<ResourceKind>;
 }

@@ -6,7 +6,7 @@ import type { ChainTarget } from "../../../../types/discovery-chain.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { formatIp, parseIp } from "../../../../util/ip-address.ts";
 import { quote } from "../../../../util/quote.ts";
-import type { Built, EnvoyJson, Mesh, RuleProblem, Source } from "./source.ts";
+import type { Built, EnvoyJson, Mesh, RuleProblem, XdsSource } from "./source.ts";
 import { mapped, shared } from "./steps.ts";
 
 /** The limit of a registration. The catalog's own API has none, and a sum of weights must fit 32 bits. */
@@ -35,23 +35,23 @@ export interface InstanceGroup {
 }
 
 /** What `endpointsOf` needs of a target. */
-export type Target = Pick<ChainTarget, "ID" | "Service" | "Datacenter" | "Peer" | "MeshGateway" | "Subset">;
+export type EndpointsTarget = Pick<ChainTarget, "ID" | "Service" | "Datacenter" | "Peer" | "MeshGateway" | "Subset">;
 
 /** The endpoints called `name`. A later target takes over only if the earlier ones have no healthy instance. */
-const endpointsSource = (name: string, targets: readonly Target[], options: EndpointOptions): Source => ({
+const endpointsSource = (name: string, targets: readonly EndpointsTarget[], options: EndpointOptions): XdsSource => ({
   key: JSON.stringify(["endpoints", name, targets, options]),
   build: (mesh) => endpointsOf(mesh, name, targets, options),
 });
 
 /** The healthy instances of a service in this datacenter, under its own name. No entry affects them. */
-export const serviceSource = (service: string): Source =>
+export const serviceSource = (service: string): XdsSource =>
   endpointsSource(service, [{ ID: service, Service: service, MeshGateway: {}, Subset: {} }], { connect: false });
 
 /** Gives no resource, but a problem, if the first target cannot be read. A client then keeps the list that it has. */
 export function* endpointsOf(
   mesh: Mesh,
   name: string,
-  targets: readonly Target[],
+  targets: readonly EndpointsTarget[],
   options: EndpointOptions,
 ): Work<Built | null> {
   const problems: RuleProblem[] = [];

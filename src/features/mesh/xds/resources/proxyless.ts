@@ -7,10 +7,10 @@ import type { Work } from "../../../../util/interruptible-work.ts";
 import { quote } from "../../../../util/quote.ts";
 import { clusterOf, edsCluster, isHashed, sizeWrittenOut, targetsOf, TOO_LARGE, WRITTEN_OUT_MAX } from "./clusters.ts";
 import { type Dialled, dialledService, meaningsOf, targetOf } from "./dialled-name.ts";
-import { assignmentOf, type EndpointOptions, endpointsOf, serviceSource, type Target } from "./endpoints.ts";
+import { assignmentOf, type EndpointOptions, endpointsOf, serviceSource, type EndpointsTarget } from "./endpoints.ts";
 import { SAME_STREAM } from "./envoy-values.ts";
 import { routesOf } from "./routes.ts";
-import type { Built, EnvoyJson, RuleProblem, ResourceKind, Source } from "./source.ts";
+import type { Built, EnvoyJson, RuleProblem, ResourceKind, XdsSource } from "./source.ts";
 import { mapped, shared } from "./steps.ts";
 
 const EXTENSIONS = "type.googleapis.com/envoy.extensions.filters";
@@ -23,7 +23,7 @@ const CLUSTER_NAME = /^proconsul\/([^/]*)\/([^/]*)(?:\/([^/]+))?$/;
 const NO_LIMIT: EnvoyJson = { circuit_breakers: { thresholds: [{ max_requests: 2 ** 31 - 1 }] } };
 
 /** The listener and the routes of `xds:///target`. */
-const listenerSource = (listener: string): Source => ({
+const listenerSource = (listener: string): XdsSource => ({
   key: JSON.stringify(["grpc", listener]),
   *build(mesh, memory) {
     const dialled = dialledService(mesh, targetOf(listener), memory as Dialled | undefined);
@@ -80,7 +80,7 @@ export function servicesOfName(kind: ResourceKind, name: string, domains: readon
 }
 
 /** The source of a resource that any client but a sidecar asks for by name. Null if there is no such resource. */
-export function sourceOfName(kind: ResourceKind, name: string): Source | null {
+export function sourceOfName(kind: ResourceKind, name: string): XdsSource | null {
   if (kind === "secret" || name === "" || name === "*") return null;
   if (kind === "listener" || kind === "route") return listenerSource(name);
   const [, service, resolver, datacenter] = CLUSTER_NAME.exec(name)?.map((part = "") => unescaped(part)) ?? [];
@@ -112,7 +112,7 @@ export function sourceOfName(kind: ResourceKind, name: string): Source | null {
 
 /** How the endpoints of a resolver are found. */
 interface Plan {
-  readonly targets: readonly Target[];
+  readonly targets: readonly EndpointsTarget[];
   readonly options: EndpointOptions;
 }
 

@@ -26,7 +26,7 @@ export type ResourceKind = keyof typeof TYPE_URLS;
 export type EnvoyJson = { readonly [field: string]: unknown };
 
 /** One resource. Its body has no `@type`. */
-export interface Resource {
+export interface XdsResource {
   readonly kind: ResourceKind;
   readonly name: string;
   readonly body: EnvoyJson;
@@ -84,7 +84,7 @@ export interface Mesh {
   roots(datacenter: string): Reading<CaRoots>;
   leaf(service: string): Reading<LeafCertificate>;
   /** The checks that go through a proxy of this agent, or null. */
-  exposure?(proxyId: string): Reading<Exposure | null>;
+  exposure?(proxyId: string): Reading<CheckExposure | null>;
   /** The address from which the agent calls other machines. */
   readonly agentAddress?: string;
   /** See `Wire.canonical`. It is absent where the descriptors are not loaded, and nothing is sent. */
@@ -103,7 +103,7 @@ export interface Mesh {
 }
 
 /** What `Expose.Checks` asks of one sidecar. */
-export interface Exposure {
+export interface CheckExposure {
   /** Where the agent calls it. */
   readonly host: string;
   readonly paths: readonly { Path: string; LocalPathPort: number; ListenerPort: number; Protocol: string }[];
@@ -119,27 +119,27 @@ export interface PreparedInstances {
 }
 
 /** Who gets into a service. A grant is all, nothing, or a text that stands for `Permissions`. */
-export interface Admitted {
+export interface AdmittedSources {
   readonly named: ReadonlyMap<string, boolean | string>;
   readonly others: boolean | string;
 }
 
 /** What a source gives. */
 export interface Built {
-  readonly resources: readonly Resource[];
+  readonly resources: readonly XdsResource[];
   readonly problems: readonly RuleProblem[];
   /** Sources that change by themselves, such as a cluster's endpoints. They give no clusters and no listeners. */
-  readonly parts: readonly Source[];
+  readonly parts: readonly XdsSource[];
   /** For listeners and routes: the parts that each of their clusters needs. They go on while an old route names it. */
-  readonly partsOf?: ReadonlyMap<string, readonly Source[]>;
+  readonly partsOf?: ReadonlyMap<string, readonly XdsSource[]>;
   /** It is handed to the source's next build. */
   readonly memory?: unknown;
   /** Only for a sidecar's intentions. */
-  readonly admitted?: Admitted;
+  readonly admitted?: AdmittedSources;
 }
 
 /** A pure recipe for resources. Streams with one token share the result of all sources with the same key. */
-export interface Source {
+export interface XdsSource {
   readonly key: string;
   /** Intentions depend on it. If it throws, or is null after a failed read, the sidecar loses its inbound listeners. */
   readonly isGuard?: boolean;

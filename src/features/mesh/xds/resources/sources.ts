@@ -1,6 +1,6 @@
 // The source that a sidecar's stream starts with. Other clients get one for each name, from proxyless.ts.
 import { sidecarOf } from "./sidecar/sidecar.ts";
-import type { RuleProblem, Source } from "./source.ts";
+import type { RuleProblem, XdsSource } from "./source.ts";
 
 /** The problems of a sidecar without a proxy. The feed knows this result by them. */
 export const NOT_REGISTERED: readonly RuleProblem[] = [
@@ -8,7 +8,7 @@ export const NOT_REGISTERED: readonly RuleProblem[] = [
 ];
 
 /** All resources of a sidecar. Once its proxy is deregistered, there are none. */
-export function proxySource(id: string): Source {
+export function proxySource(id: string): XdsSource {
   return {
     key: JSON.stringify(["proxy", id]),
     isGuard: true,

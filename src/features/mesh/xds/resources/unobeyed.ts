@@ -10,7 +10,7 @@ import { compileChain, compileChainInSteps } from "../../config-entry/chain-comp
 import { type EntryView, isRoutingKind } from "../../config-entry/chain-rules.ts";
 import { upstreamOverrides, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
 import { items } from "../../config-entry/rule-helpers.ts";
-import type { Upstream } from "./sidecar/registration.ts";
+import type { SidecarUpstream } from "./sidecar/registration.ts";
 import { sidecarOf } from "./sidecar/sidecar.ts";
 import type { Mesh, RuleProblem, Reading } from "./source.ts";
 
@@ -66,7 +66,7 @@ const denies = ({ Problems }: XdsUnobeyed): number => Number(Problems.some(({ Ef
 export const denyingFirst = (a: XdsUnobeyed, b: XdsUnobeyed): number => denies(b) - denies(a);
 
 /** Upstreams that bring all of an entry's fields into play. */
-function upstreamsFor(service: string, entry: ConfigEntryInput): Upstream[] {
+function upstreamsFor(service: string, entry: ConfigEntryInput): SidecarUpstream[] {
   const unlike = new Map(upstreamOverrides(entry).map((each) => [stringifyJson({ ...each, Name: "" }), each]));
   const overrides = [...unlike.values()].slice(0, OVERRIDES_MAX);
   return [{ Name: service, Peer: "" }, ...overrides].map(({ Name, Peer }) => ({

@@ -7,7 +7,7 @@ import { utf8 } from "../../../../util/bytes.ts";
 import { gathered } from "../../../../util/chunks.ts";
 import { finish, type Work } from "../../../../util/interruptible-work.ts";
 import { lazy } from "../../../../util/lazy.ts";
-import { type EnvoyJson, type Resource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
+import { type EnvoyJson, type XdsResource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
 import { messageOf, PieceEncoder } from "./pieces.ts";
 import { decodeNode, decodeRequest } from "./requests.ts";
 
@@ -30,8 +30,8 @@ export interface Wire {
    * Returns an `Any`. Fields have the names in Envoy's documentation, and may be undefined.
    * @throws Error on an unknown field, a wrong value, or an `@type` that scripts/envoy-descriptors.ts does not list
    */
-  readonly encodeResource: (resource: Pick<Resource, "kind" | "body">) => Uint8Array;
-  readonly encodeInSteps: (resource: Pick<Resource, "kind" | "body">) => Work<Uint8Array>;
+  readonly encodeResource: (resource: Pick<XdsResource, "kind" | "body">) => Uint8Array;
+  readonly encodeInSteps: (resource: Pick<XdsResource, "kind" | "body">) => Work<Uint8Array>;
   readonly encodeResponse: (response: DiscoveryResponse) => Uint8Array;
   /**
    * Takes a person's JSON of a message, whose fields may be in camel case, and returns it as `encodeResource` needs it.

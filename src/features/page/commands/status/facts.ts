@@ -1,9 +1,9 @@
 // Reads what `status` needs, in the same few requests however large the catalog is. Only the catalog must answer.
 import type { CatalogRow } from "../../../../causes/catalog.ts";
-import type { JournalRow } from "../../../../causes/changes.ts";
+import type { ChangesRow } from "../../../../causes/changes.ts";
 import { type AgentKind, type NodeDump, rowsOfNode } from "../../../../causes/overview.ts";
 import type { Health } from "../../../../causes/servers.ts";
-import type { Client } from "../../../../client/command-client.ts";
+import type { CommandClient } from "../../../../client/command-client.ts";
 import { ClientError, type Read, type ReadOptions } from "../../../../client/transport.ts";
 import type { AlertStatus } from "../../../../types/alerts.ts";
 import { errorMeans } from "../../../../types/error-phrases.ts";
@@ -29,7 +29,7 @@ export interface StatusFacts {
   readonly isPartial: boolean;
   readonly agent: Extra<AgentKind>;
   readonly failing: Extra<FailingCheck[]>;
-  readonly journal: Extra<JournalRow[]>;
+  readonly journal: Extra<ChangesRow[]>;
   readonly routes: Extra<RouteHealth>;
   readonly alerts: Extra<AlertStatus>;
   readonly servers: Extra<Health>;
@@ -41,7 +41,11 @@ const extra = <T>(reading: Promise<T>): Promise<Extra<T>> =>
   reading.catch((error: unknown) => (error instanceof ClientError && error.status === 404 ? "lacking" : "failed"));
 
 /** With a `name`, the rows are only that service's, with their nodes. @throws ClientError */
-export async function readFacts(client: Client, name: string | undefined, reads: ReadOptions): Promise<StatusFacts> {
+export async function readFacts(
+  client: CommandClient,
+  name: string | undefined,
+  reads: ReadOptions,
+): Promise<StatusFacts> {
   const options = { ...reads, silenceMs: SILENCE_MS };
   // Asking first spares the seconds for which an agent would hold each read.
   const leader = await client.transport.read<string>("status/leader", { silenceMs: SILENCE_MS });
@@ -54,7 +58,7 @@ export async function readFacts(client: Client, name: string | undefined, reads:
 }
 
 async function readAll(
-  client: Client,
+  client: CommandClient,
   name: string | undefined,
   given: ReadOptions,
   hasLeader: boolean,
@@ -75,7 +79,7 @@ async function readAll(
     mayReadAll(client, name, options),
     get<AgentKind>("internal/ui/self"),
     extra(changes.failing(options)),
-    extra(changes.recent({ ...options, kinds, limit: JOURNAL_ROWS }) as Promise<JournalRow[]>),
+    extra(changes.recent({ ...options, kinds, limit: JOURNAL_ROWS }) as Promise<ChangesRow[]>),
     get<RouteHealth>("routes/health"),
     hasLeader ? get<AlertStatus>("alerts") : ("failed" as const),
     hasLeader && name === undefined ? extra(readServers()) : ("failed" as const),
@@ -100,7 +104,7 @@ async function readAll(
 }
 
 async function readRows(
-  { transport, health }: Client,
+  { transport, health }: CommandClient,
   name: string | undefined,
   options: ReadOptions,
 ): Promise<Read<CatalogRow[]>> {
@@ -121,7 +125,7 @@ async function readRows(
 }
 
 /** A request without a token is not told that rows were hidden, and an old Consul tells nobody. */
-function mayReadAll({ transport }: Client, name: string | undefined, options: ReadOptions): Promise<boolean> {
+function mayReadAll({ transport }: CommandClient, name: string | undefined, options: ReadOptions): Promise<boolean> {
   const questions = [
     { Resource: "service", Segment: name ?? "", Access: "read" },
     { Resource: "node", Segment: "", Access: "read" },

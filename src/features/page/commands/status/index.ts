@@ -1,5 +1,5 @@
 // `status`: the web UI's first view, or one service, as text. Not in Consul.
-import type { Command } from "../../../../cli/command.ts";
+import type { CliCommand } from "../../../../cli/command.ts";
 import { attempt } from "../../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../../cli/format-flag.ts";
 import { readFacts } from "./facts.ts";
@@ -9,7 +9,7 @@ import { linesOf } from "./text.ts";
 const EXIT_CODES = { ok: 0, unknown: 1, problems: 2 } as const;
 
 /** The command. */
-export const status: Command = {
+export const status: CliCommand = {
   name: "status",
   synopsis: "Shows what is failing, and the health of services",
   operands: "[options] [SERVICE]",

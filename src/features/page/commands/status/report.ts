@@ -4,8 +4,8 @@ import {
   type Catalog,
   CatalogBuilder,
   type CheckRow,
-  type Group,
-  type Instance,
+  type CatalogGroup,
+  type InstanceOnNode,
   outOf,
   sizeOf,
   type Status,
@@ -13,7 +13,7 @@ import {
   worstCheckFirst,
   worstFirst,
 } from "../../../../causes/catalog.ts";
-import { type Change, changeBefore, changeOf, changesStatus, leadOf, timeOf } from "../../../../causes/changes.ts";
+import { type ChangeLine, changeBefore, changeOf, changesStatus, leadOf, timeOf } from "../../../../causes/changes.ts";
 import {
   failingSinceMs,
   hasNoOwnService,
@@ -140,7 +140,7 @@ function sinceOf({ failing, journal }: StatusFacts, timeIn: typeof failingSinceM
 
 interface Findings {
   readonly catalog: Catalog;
-  readonly services: readonly Group[];
+  readonly services: readonly CatalogGroup[];
   readonly routes: readonly RouteProblem[];
   readonly open: number;
 }
@@ -196,13 +196,13 @@ function verdictOf(
   };
 }
 
-function passingSummary(services: readonly Group[]): string {
+function passingSummary(services: readonly CatalogGroup[]): string {
   const instances = services.flatMap((service) => service.instances);
   const passing = instances.filter(({ status }) => status === "passing").length;
   return `${numbers(passing)} of ${count(instances.length, "instance")} passing.`;
 }
 
-function problemReport(problem: HealthProblem, changes: readonly Change[]): ProblemReport {
+function problemReport(problem: HealthProblem, changes: readonly ChangeLine[]): ProblemReport {
   const { view, name, status, summary, effect, reasons, output, instances, sinceMs, outages, routes = [] } = problem;
   const change = changeBefore(problem, changes);
   return {
@@ -222,7 +222,7 @@ function problemReport(problem: HealthProblem, changes: readonly Change[]): Prob
   };
 }
 
-function instanceReport(instance: Instance, { nodes }: Catalog, since: SinceOf): InstanceReport {
+function instanceReport(instance: InstanceOnNode, { nodes }: Catalog, since: SinceOf): InstanceReport {
   const { id, node, address, tags, status, checks } = instance;
   return {
     ID: id,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromBinary, fromJson, type JsonValue, toJson } from "@bufbuild/protobuf";
-import { type Resource, TYPE_URLS } from "../../../../../src/features/mesh/xds/resources/source.ts";
+import { type XdsResource, TYPE_URLS } from "../../../../../src/features/mesh/xds/resources/source.ts";
 import { loadWire } from "../../../../../src/features/mesh/xds/wire/messages.ts";
 import { jsonInSteps } from "../../../../../src/features/mesh/xds/wire/pieces.ts";
 import { finish } from "../../../../../src/util/interruptible-work.ts";
@@ -12,7 +12,7 @@ const ANY = registry.getMessage("google.protobuf.Any")!;
 const times = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));
 
 /** Large lists, maps, texts, numbers and free JSON, at several depths. */
-function largeResources(): Resource[] {
+function largeResources(): XdsResource[] {
   const wide = Object.fromEntries(times(700, (at) => [`k${at}`, "v"]));
   const JSONFormat = JSON.stringify({ wide, list: [times(700, String), wide, null], long: "x".repeat(200_000) });
   const Permissions = times(300, (at) => ({ Action: at % 3 ? "allow" : "deny", HTTP: { PathExact: `/${at}` } }));

@@ -6,11 +6,11 @@ import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
 import { WILDCARD } from "../../../config-entry/rule-helpers.ts";
 import { patternCheck } from "../envoy-patterns.ts";
-import type { Built, EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import type { Built, EnvoyJson, Mesh, XdsResource, XdsSource } from "../source.ts";
 import { mapped, shared } from "../steps.ts";
 import { nameInIdentity } from "./identities.ts";
 import { allowedRequests, ANY, needsJwt, type Permission } from "./permissions.ts";
-import { Report } from "./settings.ts";
+import { SidecarWarnings } from "./settings.ts";
 
 /** The name and the type of the filter for each kind of listener. */
 export const RBAC_FILTERS = {
@@ -30,20 +30,24 @@ export interface Destination {
 type Verdict = boolean | Intention;
 
 /** The verdict on every source. */
-export interface Access {
+export interface SourceVerdicts {
   readonly named: ReadonlyMap<string, Verdict>;
   readonly others: Verdict;
   readonly byDefault: boolean;
 }
 
-const NOBODY: Access = { named: new Map(), others: false, byDefault: false };
+const NOBODY: SourceVerdicts = { named: new Map(), others: false, byDefault: false };
 const ENTRY = "service-intentions";
 
 const whereIs = ({ DestinationName, SourceName }: Intention): string =>
   `${ENTRY} ${quote(DestinationName)}, source ${quote(SourceName)}: `;
 
 /** Decides as `intention check` does: the first intention that names the source or has a wildcard wins. */
-export function* accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination, report: Report): Work<Access | null> {
+export function* accessTo(
+  mesh: Mesh,
+  { service, isHttp, isClosed }: Destination,
+  report: SidecarWarnings,
+): Work<SourceVerdicts | null> {
   if (isClosed) return NOBODY;
   const intentions = mesh.intentions(service);
   const policy = mesh.allowsByDefault();
@@ -88,11 +92,11 @@ export function* accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination
 }
 
 /** Both filters get rules, because Envoy keeps a listener of the other protocol if it rejects the new one. */
-export const intentionsSource = (destination: Destination): Source => ({
+export const intentionsSource = (destination: Destination): XdsSource => ({
   key: JSON.stringify(["intentions", destination]),
   isGuard: true,
   *build(mesh) {
-    const report = new Report();
+    const report = new SidecarWarnings();
     const access = yield* accessTo(mesh, destination, report);
     if (access === null) return null;
     // The sidecars of one service have the same verdicts, whatever their tokens.
@@ -109,8 +113,8 @@ export const intentionsSource = (destination: Destination): Source => ({
   },
 });
 
-function* filtersOf(access: Access): Work<Built> {
-  const report = new Report();
+function* filtersOf(access: SourceVerdicts): Work<Built> {
+  const report = new SidecarWarnings();
   const isUsable = patternCheck();
   const ofRequests = (intention: Intention): Work<EnvoyJson | null> =>
     allowedRequests(intention.Permissions as Permission[], access.byDefault, isUsable, report.at(whereIs(intention)));
@@ -124,7 +128,7 @@ function* filtersOf(access: Access): Work<Built> {
   return { resources, problems: report.problems, parts: [], admitted: { named, others: grantOf(access.others) } };
 }
 
-function filterOf(kind: keyof typeof RBAC_FILTERS, config: EnvoyJson): Resource {
+function filterOf(kind: keyof typeof RBAC_FILTERS, config: EnvoyJson): XdsResource {
   const { name, type } = RBAC_FILTERS[kind];
   return { kind: "extension", name, body: { name, typed_config: { "@type": type, ...config } } };
 }
@@ -136,7 +140,7 @@ const principalOf = (source: string): EnvoyJson => ({
 
 /** Always a list of what is allowed, so that whatever is left out is denied. */
 function* rulesOf(
-  { named, others }: Access,
+  { named, others }: SourceVerdicts,
   ofRequests: ((intention: Intention) => Work<EnvoyJson | null>) | null,
 ): Work<EnvoyJson> {
   const policies: [string, EnvoyJson][] = [];

@@ -5,8 +5,8 @@ import { utf8 } from "../../../../../util/bytes.ts";
 import { formatIp, type IpAddress, isUnspecified, joinHostPort, parseIp } from "../../../../../util/ip-address.ts";
 import { isJson } from "../../../../../util/json.ts";
 import { quote } from "../../../../../util/quote.ts";
-import type { EnvoyJson, Resource } from "../source.ts";
-import type { Report } from "./settings.ts";
+import type { EnvoyJson, XdsResource } from "../source.ts";
+import type { SidecarWarnings } from "./settings.ts";
 
 /** Where to listen or to connect. A path wins. */
 export interface SocketAddress {
@@ -75,14 +75,14 @@ const overlaps = (a: IpAddress, b: IpAddress): boolean =>
 
 /** Makes the listeners of one sidecar. It leaves out any whose address Envoy would reject. */
 export class Listeners {
-  readonly resources: Resource[] = [];
+  readonly resources: XdsResource[] = [];
   /** By port or by path. */
   readonly #taken = new Map<number | string, { ip: IpAddress | null; name: string }[]>();
   readonly #logs: EnvoyJson[];
   readonly #logsConnections: boolean;
   readonly #headersKb: number | undefined;
 
-  constructor(logs: Partial<ProxyDefinition["AccessLogs"]>, headersKb: number | undefined, report: Report) {
+  constructor(logs: Partial<ProxyDefinition["AccessLogs"]>, headersKb: number | undefined, report: SidecarWarnings) {
     this.#logs = logs.Enabled ? accessLogs(logs, report.at("AccessLogs.")) : [];
     this.#logsConnections = logs.DisableListenerLogs !== true;
     this.#headersKb = headersKb || undefined;
@@ -162,7 +162,7 @@ const LOG_FIELDS = Object.fromEntries([
   ["request_id", "%REQ(X-REQUEST-ID)%"],
 ]) as EnvoyJson;
 
-function accessLogs(logs: Partial<ProxyDefinition["AccessLogs"]>, report: Report): EnvoyJson[] {
+function accessLogs(logs: Partial<ProxyDefinition["AccessLogs"]>, report: SidecarWarnings): EnvoyJson[] {
   const { Type = "stdout", Path: path, JSONFormat = "", TextFormat = "" } = logs;
   let log_format: EnvoyJson = { json_format: LOG_FIELDS };
   if (/^\s*\{/.test(JSONFormat) && isJson(JSONFormat)) log_format = { json_format: JSON.parse(JSONFormat) };

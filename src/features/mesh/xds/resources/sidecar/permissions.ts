@@ -9,7 +9,7 @@ import { isHeaderName } from "../envoy-values.ts";
 import type { EnvoyJson } from "../source.ts";
 import { itemPattern } from "./header-lists.ts";
 import { anySpelling, HIDDEN_DOTS, ODD_SLASH } from "./path-spellings.ts";
-import type { Report } from "./settings.ts";
+import type { SidecarWarnings } from "./settings.ts";
 
 /** One item of an intention's `Permissions`. */
 export interface Permission {
@@ -54,7 +54,7 @@ export function* allowedRequests(
   permissions: readonly Permission[],
   otherwise: boolean,
   isUsable: PatternCheck,
-  report: Report,
+  report: SidecarWarnings,
 ): Work<EnvoyJson | null> {
   const steps: Step[] = [];
   for (const [at, permission] of permissions.entries()) {
@@ -84,7 +84,11 @@ function firstAllows(steps: readonly Step[]): EnvoyJson | null {
 }
 
 /** A condition that cannot be enforced is left out, and the permission then denies all that the others match. */
-function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, isUsable: PatternCheck, report: Report): Step {
+function stepOf(
+  { Action, HTTP = {}, JWT, ...unknown }: Permission,
+  isUsable: PatternCheck,
+  report: SidecarWarnings,
+): Step {
   let allows = Action === "allow";
   const refuse: Refuse = (field, why) => {
     allows = false;

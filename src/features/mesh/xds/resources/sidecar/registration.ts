@@ -4,16 +4,16 @@ import type { ProxyDefinition, UpstreamDefinition } from "../../../../../config/
 import { NO_GATEWAYS } from "../../../../../types/no-gateways.ts";
 import type { NodeService } from "../../../../../types/records.ts";
 import { quote } from "../../../../../util/quote.ts";
-import type { EnvoyJson, Exposure, Mesh, Resource, Source } from "../source.ts";
+import type { EnvoyJson, CheckExposure, Mesh, XdsResource, XdsSource } from "../source.ts";
 import type { Listeners } from "./listeners.ts";
-import type { Report, Settings } from "./settings.ts";
+import type { SidecarWarnings, SidecarSettings } from "./settings.ts";
 import type { TlsSettings } from "./tls.ts";
 
 /** A record leaves out its empty fields. */
 type Stored<T> = { [Field in keyof T]?: T[Field] extends (infer Item)[] ? Partial<Item>[] : Stored<T[Field]> };
 
 /** One of `Proxy.Upstreams`. */
-export type Upstream = Partial<UpstreamDefinition>;
+export type SidecarUpstream = Partial<UpstreamDefinition>;
 
 /** The `Proxy` of a registration. */
 export type Proxy = Stored<ProxyDefinition> & { MutualTLSMode?: string };
@@ -43,22 +43,22 @@ export interface Sidecar {
   readonly mesh: Mesh;
   readonly instance: NodeService;
   readonly proxy: Proxy;
-  readonly config: Settings;
+  readonly config: SidecarSettings;
   readonly meshEntry: MeshEntry;
   /** Where Envoy gets the resources that others name. */
   readonly stream: EnvoyJson;
   /** For fields below `Proxy`. */
-  readonly report: Report;
-  readonly meshReport: Report;
+  readonly report: SidecarWarnings;
+  readonly meshReport: SidecarWarnings;
   /** For the public listener and the upstreams, if they speak HTTP. */
   readonly tracing: EnvoyJson | undefined;
-  readonly exposure: Exposure | null;
+  readonly exposure: CheckExposure | null;
   readonly listeners: Listeners;
   /** All resources but the listeners, by kind and name. */
-  readonly resources: Map<string, Resource>;
-  readonly parts: Map<string, Source>;
+  readonly resources: Map<string, XdsResource>;
+  readonly parts: Map<string, XdsSource>;
   /** See `Built`. */
-  readonly partsOf: Map<string, readonly Source[]>;
+  readonly partsOf: Map<string, readonly XdsSource[]>;
 }
 
 /** The directions in which all traffic is denied. */
@@ -105,7 +105,7 @@ const isUsed = (value: unknown): boolean =>
 export function warnOfUnsupported(
   { proxy, report, meshEntry, meshReport }: Sidecar,
   defaults: EnvoyJson,
-  own: Report,
+  own: SidecarWarnings,
 ): void {
   if (proxy.Mode === "transparent") report.warn("Mode", 'cannot be "transparent", so only the listed upstreams work');
   if (proxy.MutualTLSMode === "permissive") report.warn("MutualTLSMode", 'is always "strict"');

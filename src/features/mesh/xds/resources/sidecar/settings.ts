@@ -11,7 +11,7 @@ const PROBLEMS_MAX = 200;
 const UINT32_MAX = 2 ** 32 - 1;
 
 /** Collects what a sidecar does not obey. Each message starts with the field. */
-export class Report {
+export class SidecarWarnings {
   readonly problems: RuleProblem[];
   readonly #where: string;
 
@@ -21,8 +21,8 @@ export class Report {
   }
 
   /** A report on a part, such as "Upstreams[0].", that adds to the same list. */
-  at(where: string): Report {
-    return new Report(this.#where + where, this.problems);
+  at(where: string): SidecarWarnings {
+    return new SidecarWarnings(this.#where + where, this.problems);
   }
 
   warn(field: string, what: string): void {
@@ -43,13 +43,13 @@ export class Report {
 }
 
 /** One block of settings. A wrong value gives a warning, and counts as absent. */
-export class Settings {
-  readonly report: Report;
+export class SidecarSettings {
+  readonly report: SidecarWarnings;
   readonly #values = new Map<string, { key: string; value: unknown; isRead: boolean }>();
   /** As in `configValue`, the usual spelling wins over others. */
   readonly #exact = new Map<string, unknown>();
 
-  constructor(block: unknown, report: Report) {
+  constructor(block: unknown, report: SidecarWarnings) {
     this.report = report;
     // HCL makes a list of each block.
     for (const part of [block].flat())
@@ -105,10 +105,10 @@ export class Settings {
     return this.#wrong(key, 'a duration such as "5s"');
   }
 
-  block(key: string): Settings {
+  block(key: string): SidecarSettings {
     const value = this.value(key);
     if (value !== undefined && typeof value !== "object") this.#wrong(key, "an object");
-    return new Settings(value, this.report.at(`${key}.`));
+    return new SidecarSettings(value, this.report.at(`${key}.`));
   }
 
   /** Warns of each key that nothing has read, unless it matches `elsewhere`. */

@@ -9,7 +9,7 @@ import type { Built, Mesh } from "../source.ts";
 import { addInbound } from "./inbound.ts";
 import { Listeners } from "./listeners.ts";
 import { closedDirections, type MeshEntry, type Proxy, type Sidecar, warnOfUnsupported } from "./registration.ts";
-import { Report, Settings } from "./settings.ts";
+import { SidecarWarnings, SidecarSettings } from "./settings.ts";
 import { leafSource } from "./tls.ts";
 import { listenerTracing } from "./tracing.ts";
 import { addUpstreams } from "./upstreams.ts";
@@ -39,9 +39,9 @@ export function* sidecarOf(mesh: Mesh, instance: NodeService): Work<Built | null
   const service = proxy.DestinationServiceName!;
   const exposure = proxy.Expose?.Checks ? mesh.exposure?.(instance.ID) : undefined;
   if (exposure?.state === "loading") return null;
-  const all = new Report();
+  const all = new SidecarWarnings();
   const report = all.at("Proxy.");
-  const config = new Settings(proxy.Config, report.at("Config."));
+  const config = new SidecarSettings(proxy.Config, report.at("Config."));
   const leaf = leafSource(service);
   const sidecar: Sidecar = {
     mesh,

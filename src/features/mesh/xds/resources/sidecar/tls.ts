@@ -4,17 +4,17 @@ import type { CaRoots } from "../../../../../types/ca.ts";
 import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
 import type { TlsVersions } from "../../../config-entry/field-rules.ts";
-import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import type { EnvoyJson, Mesh, XdsResource, XdsSource } from "../source.ts";
 import { mapped } from "../steps.ts";
 import { allNamesBut, ANY_NAME, exactIdentity, identitiesLike, onlyNames } from "./identities.ts";
-import { type Access, accessTo, type Destination } from "./intentions.ts";
-import { Report } from "./settings.ts";
+import { type SourceVerdicts, accessTo, type Destination } from "./intentions.ts";
+import { SidecarWarnings } from "./settings.ts";
 
 /** `TLS.Incoming` or `TLS.Outgoing` of the `mesh` entry. */
 export type TlsSettings = TlsVersions & { CipherSuites?: string[] };
 
 /** A service in a datacenter. */
-export type Identity = readonly [service: string, datacenter: string];
+export type SidecarIdentity = readonly [service: string, datacenter: string];
 
 const LEAF = "leaf";
 /** The secrets that say who may connect to the public listener. */
@@ -53,7 +53,7 @@ const withoutRepeats = (settings: TlsSettings = {}): TlsSettings & { CipherSuite
 export function tlsParameters(
   both: { Incoming?: TlsSettings; Outgoing?: TlsSettings } | undefined,
   direction: "Incoming" | "Outgoing",
-  meshReport: Report,
+  meshReport: SidecarWarnings,
 ): EnvoyJson {
   const own = withoutRepeats(both?.[direction]);
   const opposite = withoutRepeats(both?.[direction === "Incoming" ? "Outgoing" : "Incoming"]);
@@ -116,7 +116,7 @@ export function tlsSocket(
 }
 
 /** The service's own certificate and key. */
-export const leafSource = (service: string): Source => ({
+export const leafSource = (service: string): XdsSource => ({
   key: JSON.stringify(["leaf", service]),
   *build(mesh) {
     const leaf = mesh.leaf(service);
@@ -139,7 +139,11 @@ export const leafSource = (service: string): Source => ({
 });
 
 /** The roots of the datacenters that answer, or null while one is loading. Each datacenter has its own. */
-function* rootsOf(mesh: Mesh, datacenters: readonly string[], report: Report): Work<Map<string, CaRoots> | null> {
+function* rootsOf(
+  mesh: Mesh,
+  datacenters: readonly string[],
+  report: SidecarWarnings,
+): Work<Map<string, CaRoots> | null> {
   const found = new Map<string, CaRoots>();
   const readings = yield* mapped([...new Set(datacenters)].sort(), (name) => [name, mesh.roots(name)] as const);
   for (const [name, roots] of readings) {
@@ -153,7 +157,7 @@ function* rootsOf(mesh: Mesh, datacenters: readonly string[], report: Report): W
   return found;
 }
 
-function trustOf(name: string, roots: ReadonlyMap<string, CaRoots>, matchers: readonly EnvoyJson[]): Resource {
+function trustOf(name: string, roots: ReadonlyMap<string, CaRoots>, matchers: readonly EnvoyJson[]): XdsResource {
   const certificates = new Set(
     [...roots.values()].flatMap(({ Roots }) => Roots.map(({ RootCert }) => RootCert.trim())),
   );
@@ -170,9 +174,9 @@ function trustOf(name: string, roots: ReadonlyMap<string, CaRoots>, matchers: re
 export function* serversOf(
   mesh: Mesh,
   name: string,
-  servers: readonly Identity[],
-  report: Report,
-): Work<Resource[] | null> {
+  servers: readonly SidecarIdentity[],
+  report: SidecarWarnings,
+): Work<XdsResource[] | null> {
   const roots = yield* rootsOf(
     mesh,
     servers.map(([, datacenter]) => datacenter),
@@ -189,24 +193,24 @@ export function* serversOf(
 }
 
 /** The secrets in `CLIENTS`. They accept the services of all datacenters, because intentions name no datacenter. */
-export const clientsSource = (destination: Destination): Source => ({
+export const clientsSource = (destination: Destination): XdsSource => ({
   key: JSON.stringify(["clients", destination]),
   *build(mesh) {
-    const report = new Report();
+    const report = new SidecarWarnings();
     const known = mesh.datacenters();
-    const access = yield* accessTo(mesh, destination, new Report());
+    const access = yield* accessTo(mesh, destination, new SidecarWarnings());
     const roots = yield* rootsOf(mesh, [mesh.datacenter, ...(known.state === "loaded" ? known.value : [])], report);
     if (known.state === "loading" || access === null || roots === null) return null;
     if (known.state === "failed")
       report.deny("The list of datacenters", `cannot be read, so only this one is trusted: ${known.error.message}`);
     const domains = [...new Set([...roots.values()].map(({ TrustDomain }) => TrustDomain))];
-    const trust = (name: string, names: string[]): Resource =>
+    const trust = (name: string, names: string[]): XdsResource =>
       trustOf(
         name,
         roots,
         names.map((pattern) => identitiesLike(domains, pattern)),
       );
-    const overTcp = yield* admittedNames(access, destination.isHttp ? new Report() : report);
+    const overTcp = yield* admittedNames(access, destination.isHttp ? new SidecarWarnings() : report);
     const resources = roots.size === 0 ? [] : [trust(CLIENTS.http, [ANY_NAME]), trust(CLIENTS.tcp, overTcp)];
     return { resources, problems: report.problems, parts: [] };
   },
@@ -216,7 +220,7 @@ export const clientsSource = (destination: Destination): Source => ({
  * Envoy's RBAC filter waits for the client's first byte. A denied client that stays silent could read all that the
  * service sends, so the handshake must refuse it.
  */
-function* admittedNames({ named, others }: Access, report: Report): Work<string[]> {
+function* admittedNames({ named, others }: SourceVerdicts, report: SidecarWarnings): Work<string[]> {
   const sources = (isAllowed: boolean): string[] =>
     [...named].filter(([, verdict]) => (verdict === true) === isAllowed).map(([name]) => name);
   if (others !== true) return yield* onlyNames(sources(true));

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/docs/observe/distributed-tracing
 import { LISTENER_TRACING, RAW_KEYS, type RawKey, rawObjects } from "../raw-json.ts";
 import type { EnvoyJson, Mesh } from "../source.ts";
-import type { Report } from "./settings.ts";
+import type { SidecarWarnings } from "./settings.ts";
 
 const TRACING = "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager.Tracing";
 /** Each HTTP listener gets a copy. */
@@ -12,7 +12,7 @@ const REASON_CHARS_MAX = 300;
 /**
  * The `tracing` of the HTTP listeners, if there is a valid one. Tracing guards nothing, so a fault is only a warning.
  */
-export function listenerTracing(mesh: Mesh, config: unknown, report: Report): EnvoyJson | undefined {
+export function listenerTracing(mesh: Mesh, config: unknown, report: SidecarWarnings): EnvoyJson | undefined {
   const read = (key: RawKey): EnvoyJson[] => {
     try {
       return rawObjects(config, key);

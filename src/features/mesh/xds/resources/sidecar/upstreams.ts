@@ -6,14 +6,14 @@ import { fnv1a64 } from "../../../../../util/fnv.ts";
 import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
 import { clusterOf, resolversOf, sizeWrittenOut, targetsOf, TOO_LARGE, WRITTEN_OUT_MAX } from "../clusters.ts";
-import { assignmentOf, endpointsOf, type Target } from "../endpoints.ts";
+import { assignmentOf, endpointsOf, type EndpointsTarget } from "../endpoints.ts";
 import { routesOf } from "../routes.ts";
-import type { EnvoyJson, Source } from "../source.ts";
+import type { EnvoyJson, XdsSource } from "../source.ts";
 import { shared } from "../steps.ts";
 import { http2Options, isHttp2, routeTable } from "./listeners.ts";
-import { DIRECTLY, isGatewayMode, type Sidecar, type Upstream } from "./registration.ts";
-import { Report, Settings } from "./settings.ts";
-import { type Identity, serversOf, tlsParameters, tlsSocket } from "./tls.ts";
+import { DIRECTLY, isGatewayMode, type Sidecar, type SidecarUpstream } from "./registration.ts";
+import { SidecarWarnings, SidecarSettings } from "./settings.ts";
+import { type SidecarIdentity, serversOf, tlsParameters, tlsSocket } from "./tls.ts";
 
 const SNI_BYTES_MAX = 255;
 /** An upstream or a cluster takes about as long to build as handling this many rows. */
@@ -36,7 +36,7 @@ export function* addUpstreams(sidecar: Sidecar): Work<boolean> {
 /** @param room what is left for the chains of all upstreams. */
 function* addUpstream(
   sidecar: Sidecar,
-  upstream: Upstream,
+  upstream: SidecarUpstream,
   parameters: EnvoyJson,
   room: { chars: number },
 ): Work<boolean> {
@@ -46,7 +46,7 @@ function* addUpstream(
   const isQuery = type === "prepared_query";
   const id = `${isQuery ? "prepared_query:" : ""}${service}${upstream.Datacenter ? `?dc=${datacenter}` : ""}`;
   const report = sidecar.report.at(`Upstreams ${quote(id)}: `);
-  const config = new Settings(upstream.Config, report.at("Config."));
+  const config = new SidecarSettings(upstream.Config, report.at("Config."));
   const refuse = (field: string, why: string): true => {
     report.deny(field, `${why}, so the upstream has no listener`);
     return true;
@@ -109,7 +109,7 @@ function* addUpstream(
 }
 
 /** Without this field, the traffic would go elsewhere or be less protected than was asked for. */
-function unsupportedField(upstream: Upstream, config: Settings): string | undefined {
+function unsupportedField(upstream: SidecarUpstream, config: SidecarSettings): string | undefined {
   if (upstream.DestinationPeer) return "DestinationPeer";
   for (const field of ["DestinationNamespace", "DestinationPartition"] as const)
     if ((upstream[field] || "default") !== "default") return field;
@@ -147,7 +147,9 @@ function clusterFor(sidecar: Sidecar, { id, chain, node, isQuery, common, parame
   const { mesh, resources, parts, stream } = sidecar;
   const targets = targetsOf(chain, node);
   const { ID, Name = ID, SNI = "", Service, Datacenter = mesh.datacenter } = targets[0]!;
-  const servers = targets.flatMap((target): Identity[] => (target.Peer ? [] : [[target.Service, target.Datacenter!]]));
+  const servers = targets.flatMap((target): SidecarIdentity[] =>
+    target.Peer ? [] : [[target.Service, target.Datacenter!]],
+  );
   // Subsets of one service share a secret, so that a new split needs no new one.
   const peers = isQuery ? `servers.${Name}` : `servers.${hashOf(JSON.stringify(servers))}.${Service.slice(0, 64)}`;
   const sni = /^[!-~]+$/.test(SNI) && SNI.length <= SNI_BYTES_MAX ? SNI : undefined;
@@ -178,7 +180,7 @@ function clusterFor(sidecar: Sidecar, { id, chain, node, isQuery, common, parame
 const hashOf = (text: string): string => fnv1a64(utf8(text)).toString(16).padStart(16, "0");
 
 /** Only what decides its instances, because a resolver may have thousands of targets. */
-const keyOfTarget = ({ ID, Service, Datacenter, Peer, MeshGateway, Subset }: Target): unknown => [
+const keyOfTarget = ({ ID, Service, Datacenter, Peer, MeshGateway, Subset }: EndpointsTarget): unknown => [
   ID,
   Service,
   Datacenter,
@@ -188,7 +190,7 @@ const keyOfTarget = ({ ID, Service, Datacenter, Peer, MeshGateway, Subset }: Tar
 ];
 
 /** Envoy opens no listener while a cluster lacks its endpoints, so targets that cannot be read get a stand-in. */
-const sidecarsSource = (name: string, targets: readonly Target[]): Source => ({
+const sidecarsSource = (name: string, targets: readonly EndpointsTarget[]): XdsSource => ({
   key: JSON.stringify(["sidecars", name, targets.map(keyOfTarget)]),
   *build(mesh) {
     const built = yield* endpointsOf(mesh, name, targets, { connect: true });
@@ -200,20 +202,20 @@ const sidecarsSource = (name: string, targets: readonly Target[]): Source => ({
   },
 });
 
-const serversSource = (name: string, servers: readonly Identity[]): Source => ({
+const serversSource = (name: string, servers: readonly SidecarIdentity[]): XdsSource => ({
   key: JSON.stringify(["servers", name, servers]),
   *build(mesh) {
-    const report = new Report();
+    const report = new SidecarWarnings();
     const resources = yield* serversOf(mesh, name, servers, report);
     return resources && { resources, problems: report.problems, parts: [] };
   },
 });
 
 /** Only the result of a query says which service it finds, and in which datacenter. */
-const querySource = (name: string, peers: string, query: string, datacenter: string): Source => ({
+const querySource = (name: string, peers: string, query: string, datacenter: string): XdsSource => ({
   key: JSON.stringify(["query", name, query, datacenter]),
   *build(mesh) {
-    const report = new Report();
+    const report = new SidecarWarnings();
     const result = mesh.preparedQuery(query, datacenter);
     if (result.state === "loading") return null;
     if (result.state === "failed") {
@@ -238,7 +240,7 @@ const querySource = (name: string, peers: string, query: string, datacenter: str
 });
 
 /** The circuit breakers and the outlier detection. As in Consul, the latter is on with Envoy's defaults. */
-function limitsOf(config: Settings): EnvoyJson {
+function limitsOf(config: SidecarSettings): EnvoyJson {
   const limits = config.block("limits");
   const threshold = {
     max_connections: limits.count("max_connections"),

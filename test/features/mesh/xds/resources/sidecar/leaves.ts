@@ -1,12 +1,12 @@
 // The fields of entries and of a proxy's registration, from their tables.
 import { proxy } from "../../../../../../src/config/definitions/proxy-definition.ts";
-import type { Field, Fields } from "../../../../../../src/features/mesh/config-entry/field-types.ts";
+import type { EntryField, NamedEntryFields } from "../../../../../../src/features/mesh/config-entry/field-types.ts";
 import type { Loose } from "./world.ts";
 
 /** A field without parts, and a value of its type. In a path, "0" stands for the items of a list. */
 export type Leaf = [path: string, value: unknown];
 
-function leavesOf({ type }: Pick<Field, "type">, path: string): Leaf[] {
+function leavesOf({ type }: Pick<EntryField, "type">, path: string): Leaf[] {
   if (typeof type === "string") return [[path, type === "bool" ? true : type === "string" ? "x" : 7]];
   if ("fields" in type)
     return Object.entries(type.fields).flatMap(([name, field]) => leavesOf(field, `${path}.${name}`));
@@ -20,7 +20,7 @@ const leavesOfValue = (zero: unknown, path: string): Leaf[] =>
     : [[path, typeof zero === "boolean" ? true : typeof zero === "number" ? 7 : "x"]];
 
 /** The fields of a kind of entry. */
-export const ofKind = (kind: string, fields: Fields): Leaf[] => leavesOf({ type: { fields } }, kind);
+export const ofKind = (kind: string, fields: NamedEntryFields): Leaf[] => leavesOf({ type: { fields } }, kind);
 
 const everyList = { EnvoyExtensions: [{}], LocalServicePorts: [{}], Upstreams: [{}], Expose: { Paths: [{}] } };
 

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { compileChain } from "../../../../../../src/features/mesh/config-entry/chain-compiler.ts";
 import { withProxyDefaults } from "../../../../../../src/features/mesh/config-entry/proxy-merge.ts";
 import { sidecarOf } from "../../../../../../src/features/mesh/xds/resources/sidecar/sidecar.ts";
-import type { Built, Mesh, RuleProblem, Resource } from "../../../../../../src/features/mesh/xds/resources/source.ts";
+import type {
+  Built,
+  Mesh,
+  RuleProblem,
+  XdsResource,
+} from "../../../../../../src/features/mesh/xds/resources/source.ts";
 import { loadWire } from "../../../../../../src/features/mesh/xds/wire/messages.ts";
 import { OperationalError } from "../../../../../../src/types/error.ts";
 import { finish } from "../../../../../../src/util/interruptible-work.ts";
@@ -58,7 +63,7 @@ export function build(proxy: Loose, entries: readonly Loose[] = [], reads: Parti
   const whole = finish(sidecarOf(mesh, withProxyDefaults(instance, { global, own, protocols: [] })));
   if (whole === null) return null;
   const all: Built[] = [whole, ...whole.parts.flatMap((part) => finish(part.build(mesh)) ?? [])];
-  const resources: Resource[] = all.flatMap((each) => each.resources);
+  const resources: XdsResource[] = all.flatMap((each) => each.resources);
   const problems: RuleProblem[] = all.flatMap((each) => each.problems);
   for (const resource of resources) wire.encodeResource(resource);
   assert.equal(
