@@ -2,7 +2,7 @@
 import { type Client, createClient } from "../src/client/client.ts";
 import { asyncDispose } from "../src/client/clock.ts";
 import { toResponse } from "../src/http/reply.ts";
-import type { RunningAgent } from "../src/http/running-agent.ts";
+import type { RunningAgent } from "../src/running-agent.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import { SERF_HEALTH } from "../src/server/leader/member-to-catalog.ts";
 import { OperationalError } from "../src/types/error.ts";

@@ -2,7 +2,7 @@
 // `proconsul/bun` and `proconsul/deno`. The typed client is `proconsul/client`.
 import { poolConstructors } from "./agent/pool/pool-constructors.ts";
 import { type AgentOptions, features } from "./features/all.ts";
-import { type RunningAgent, startAgent } from "./http/running-agent.ts";
+import { type RunningAgent, startAgent } from "./running-agent.ts";
 
 export type { AgentOptions } from "./features/all.ts";
 export type { StackConfig } from "./features/stack/config-types.ts";
@@ -13,7 +13,7 @@ export type { ErrorCode } from "./types/error.ts";
 export type { HttpRequest } from "./http/request.ts";
 export type { Reply } from "./http/reply.ts";
 export { toResponse } from "./http/reply.ts";
-export type { RunningAgent } from "./http/running-agent.ts";
+export type { RunningAgent } from "./running-agent.ts";
 
 /** Creates and starts an agent. @throws OperationalError that explains the problem and the fix. */
 export function createAgent(options: AgentOptions): Promise<RunningAgent> {

@@ -18,6 +18,7 @@ const ORDER: readonly string[] = [
   "doctor",
   "causes",
   "cli",
+  "running-agent",
   "http",
   "agent",
   "server",

@@ -3,7 +3,7 @@
 import { poolConstructors as pools } from "../../src/agent/pool/pool-constructors.ts";
 import { buildConfig } from "../../src/config/agent-config.ts";
 import { features } from "../../src/features/all.ts";
-import { type RunningAgent, startAgent } from "../../src/http/running-agent.ts";
+import { type RunningAgent, startAgent } from "../../src/running-agent.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text, utf8, uuid } from "../../src/util/bytes.ts";
 import { IdbBlobs } from "./blobs.ts";

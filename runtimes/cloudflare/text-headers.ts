@@ -1,7 +1,7 @@
 // Non-ASCII headers. In a `Reply`, each character of a header is one byte, as all other runtimes expect. workerd treats
 // headers as text and would encode them as UTF-8 a second time.
 import type { Reply } from "../../src/http/reply.ts";
-import type { RunningAgent } from "../../src/http/running-agent.ts";
+import type { RunningAgent } from "../../src/running-agent.ts";
 import { text } from "../../src/util/bytes.ts";
 
 const ABOVE_ASCII = /[\u0080-\u00ff]/;

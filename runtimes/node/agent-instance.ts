@@ -18,7 +18,7 @@ import { type AgentOptions, features } from "../../src/features/all.ts";
 import { FILES, secretSettings } from "../../src/features/setup/init-files.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
-import { type RunningAgent, startAgent } from "../../src/http/running-agent.ts";
+import { type RunningAgent, startAgent } from "../../src/running-agent.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";

@@ -1,9 +1,9 @@
 // A complete in-process agent for tests, with in-memory stores, virtual time, seeded randomness and no sockets.
 //
 //   const agent = await startTestAgent();
-//   const reply = await agent.fetch("PUT", "/v1/kv/a", "x");   // reply.status, reply.header("x-consul-index"), reply.json()
-//   await agent.advance(15_000);                               // time passes; every timer due meanwhile goes off
-//   await agent.stop();
+//   const reply = await agent.fetch("PUT", "/v1/kv/a", "x");   // reply.status, reply.header("x-consul-index"),
+//   reply.json() await agent.advance(15_000);                               // time passes; every timer due meanwhile
+//   goes off await agent.stop();
 //
 // Only `advance` moves the clock. Timers that are already due, such as a yield between slices of work, still fire.
 import { setImmediate } from "node:timers/promises";
@@ -19,7 +19,7 @@ import { parseJson } from "../../src/util/json.ts";
 import { Random } from "../../src/util/random.ts";
 import { poolConstructors } from "../../src/agent/pool/pool-constructors.ts";
 import type { Feature } from "../../src/http/feature.ts";
-import { startAgent } from "../../src/http/running-agent.ts";
+import { startAgent } from "../../src/running-agent.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
 import { quietTurn } from "./real-work.ts";
 

@@ -6,7 +6,7 @@ import type { ContinuousBackup } from "../../../src/features/backup/server/conti
 import { continuousBackups } from "../../../src/features/backup/status.ts";
 import { TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
-import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
+import { type RunningAgent, startAgent } from "../../../src/running-agent.ts";
 import { WebRequest } from "../../../src/http/web-request.ts";
 import { codeHeader } from "../../../src/types/error.ts";
 import { uuid } from "../../../src/util/bytes.ts";

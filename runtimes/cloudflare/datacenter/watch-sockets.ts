@@ -4,7 +4,7 @@
 import type { WatchFeed } from "../../../src/http/watch/feed.ts";
 import { feedOf } from "../../../src/http/watch/sse.ts";
 import { toResponse } from "../../../src/http/reply.ts";
-import type { RunningAgent } from "../../../src/http/running-agent.ts";
+import type { RunningAgent } from "../../../src/running-agent.ts";
 import { NEXT, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { STATE_COPIES, streamBytes } from "./client-memory.ts";

@@ -1,24 +1,25 @@
-// Combines an agent with its HTTP API and exposes the entry points that a runtime calls.
-import { memberMaintenance } from "../agent/actions/remote-maintenance.ts";
-import type { CoreOptions } from "../agent/agent-options.ts";
-import { Agent } from "../agent/agent.ts";
-import type { PoolConstructors } from "../agent/pool/pool-constructors.ts";
-import type { AgentRole } from "../agent/role.ts";
-import { refuseUnsupported } from "../agent/unsupported-settings.ts";
-import { ConfiguredWatches } from "../agent/watch/watches.ts";
-import type { AgentConfig } from "../config/agent-config.ts";
-import { loadPatterns } from "../filter/regex.ts";
-import type { TlsConnection } from "../platform.ts";
-import type { GatewayDispatcher } from "../rpc/gateway-incoming.ts";
-import { lazy } from "../util/lazy.ts";
-import type { HeaderRoom } from "./body-budget.ts";
-import { HttpApp } from "./app.ts";
-import type { Api, Feature, FeaturePart } from "./feature.ts";
-import { gatewayGuard } from "./gateway-guard.ts";
-import type { Reply } from "./reply.ts";
-import type { HttpRequest } from "./request.ts";
-import type { RouteRow } from "./route-table.ts";
-import { core, routesOf, withRest } from "./core-api.ts";
+// Starts an agent with its features, and gives a runtime the entry points: HTTP, DNS, other agents' calls and the
+// timer.
+import { memberMaintenance } from "./agent/actions/remote-maintenance.ts";
+import type { CoreOptions } from "./agent/agent-options.ts";
+import { Agent } from "./agent/agent.ts";
+import type { PoolConstructors } from "./agent/pool/pool-constructors.ts";
+import type { AgentRole } from "./agent/role.ts";
+import { refuseUnsupported } from "./agent/unsupported-settings.ts";
+import { ConfiguredWatches } from "./agent/watch/watches.ts";
+import type { AgentConfig } from "./config/agent-config.ts";
+import { loadPatterns } from "./filter/regex.ts";
+import type { TlsConnection } from "./platform.ts";
+import type { GatewayDispatcher } from "./rpc/gateway-incoming.ts";
+import { lazy } from "./util/lazy.ts";
+import type { HeaderRoom } from "./http/body-budget.ts";
+import { HttpApp } from "./http/app.ts";
+import type { Api, Feature, FeaturePart } from "./http/feature.ts";
+import { gatewayGuard } from "./http/gateway-guard.ts";
+import type { Reply } from "./http/reply.ts";
+import type { HttpRequest } from "./http/request.ts";
+import type { RouteRow } from "./http/route-table.ts";
+import { core, routesOf, withRest } from "./http/core-api.ts";
 
 /** A started agent, as a runtime sees it. */
 export interface RunningAgent {
@@ -64,9 +65,9 @@ export interface AgentBuild<O> {
 }
 
 /** A client agent never loads Raft or the store. */
-const loadServerRole = lazy(() => import("../agent/serving/server-role.ts"));
+const loadServerRole = lazy(() => import("./agent/serving/server-role.ts"));
 /** Nor does a Worker's start pay for what only a client agent needs. */
-const loadClientRole = lazy(() => import("../agent/client-role.ts"));
+const loadClientRole = lazy(() => import("./agent/client-role.ts"));
 
 async function roleMaker(
   { config, bootstrap }: CoreOptions,
