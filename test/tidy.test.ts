@@ -80,6 +80,7 @@ const PACKAGES: Record<string, readonly string[]> = {
   "@peculiar/asn1-x509": ["features"],
   hono: ["http", "features"],
   jose: ["features"],
+  "node-diff3": ["util"],
   re2js: ["filter", "client"],
 };
 /** The files that every runtime's folder must have. */

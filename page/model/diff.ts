@@ -1,50 +1,17 @@
 // Compares and merges texts by lines.
-import { diff3Merge, diffComm, diffIndices } from "node-diff3";
+import { diff3Merge, diffIndices } from "node-diff3";
+import { compareLines, type DiffLine, splitCommonEnds } from "../../src/util/line-diff.ts";
 
-export interface DiffLine {
-  readonly sign: "-" | "+" | " ";
-  readonly text: string;
-}
-
-/** Comparing takes quadratic time or worse, so a longer changed stretch counts as replaced. */
+/** Merging takes quadratic time or worse, so a longer changed stretch counts as one conflict. */
 const LINES_MAX = 1500;
 
 const linesOf = (text: string): string[] => (text === "" ? [] : text.split("\n"));
 
-/** Separates the lines that all texts begin and end with from the rest. */
-function trim(...texts: string[]): { head: string[]; tail: string[]; middles: string[][]; isLong: boolean } {
-  const all = texts.map(linesOf);
-  const first = all[0]!;
-  const shortest = Math.min(...all.map(({ length }) => length));
-  let head = 0;
-  let tail = 0;
-  while (head < shortest && all.every((lines) => lines[head] === first[head])) head++;
-  while (head + tail < shortest && all.every((lines) => lines.at(-1 - tail) === first.at(-1 - tail))) tail++;
-  const middles = all.map((lines) => lines.slice(head, lines.length - tail));
-  return {
-    head: first.slice(0, head),
-    tail: first.slice(first.length - tail),
-    middles,
-    isLong: middles.some(({ length }) => length > LINES_MAX),
-  };
-}
+const trim = (...texts: string[]): ReturnType<typeof splitCommonEnds> => splitCommonEnds(...texts.map(linesOf));
 
 /** The changed lines, with `context` unchanged lines around each change. */
 export function diffLines(before: string, after: string, context = 0): DiffLine[] {
-  const {
-    head,
-    tail,
-    middles: [old = [], fresh = []],
-    isLong,
-  } = trim(before, after);
-  const signed = (sign: DiffLine["sign"], lines: string[] = []): DiffLine[] => lines.map((text) => ({ sign, text }));
-  const parts = isLong ? [{ common: [], buffer1: old, buffer2: fresh }] : diffComm(old, fresh);
-  const middle = parts.flatMap((part) => [
-    ...signed(" ", part.common),
-    ...signed("-", part.buffer1),
-    ...signed("+", part.buffer2),
-  ]);
-  const all = [...signed(" ", head), ...middle, ...signed(" ", tail)];
+  const all = compareLines(linesOf(before), linesOf(after));
   return all.filter((_, at) => all.slice(Math.max(0, at - context), at + context + 1).some(({ sign }) => sign !== " "));
 }
 
@@ -63,9 +30,8 @@ export function mergeLines(baseText: string, myText: string, theirText: string):
     head,
     tail,
     middles: [base = [], mine = [], theirs = []],
-    isLong,
   } = trim(baseText, myText, theirText);
-  if (isLong) return [head, { base, mine, theirs }, tail];
+  if ([base, mine, theirs].some(({ length }) => length > LINES_MAX)) return [head, { base, mine, theirs }, tail];
   const parts = diff3Merge(mine, base, theirs, { excludeFalseConflicts: true });
   return [
     head,

@@ -8,7 +8,7 @@ import { copy, notifyError } from "../data/notices.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
 import { useRead } from "../data/reads.ts";
 import { type Readable, stillReads } from "../data/rights.ts";
-import type { DiffLine } from "../model/diff.ts";
+import type { DiffLine } from "../../src/util/line-diff.ts";
 import { termsOf } from "../model/search.ts";
 import { clockTime, count, duration, exactTime, numbers } from "../model/words.ts";
 

@@ -77,7 +77,7 @@ describe("package", () => {
   test("the package has the licences of the code that it bundles", () => {
     const installed = (path: string): string => readFileSync(join(built.dir, "node_modules/proconsul", path), "utf8");
     const { dependencies } = JSON.parse(installed("package.json"));
-    for (const name of [...Object.keys(dependencies), "hono", "preact", "node-diff3"])
+    for (const name of [...Object.keys(dependencies), "hono", "preact"])
       assert.match(installed("dist/LICENSES.txt"), new RegExp(`^=+\\n${name}[ ,]`, "m"));
   });
 

@@ -1,9 +1,8 @@
 // Turns values and records into lines of text, and compares them.
 import { text } from "../../../util/bytes.ts";
 import { stringifyJson } from "../../../util/json.ts";
+import { compareLines, splitCommonEnds } from "../../../util/line-diff.ts";
 
-/** Beyond this many pairs of lines, the differing part is shown as replaced. */
-const PAIRS_MAX = 4_000_000;
 const BOOKKEEPING = new Set(["CreateIndex", "ModifyIndex", "Hash"]);
 
 /** The lines of a value, or null if it is not text. */
@@ -27,44 +26,8 @@ export const changedLines = (before: readonly string[], after: readonly string[]
   alignedLines(before, after).filter((line) => !line.startsWith(" "));
 
 /** Like `changedLines`, but the common lines are there too, after two spaces. */
-export function alignedLines(before: readonly string[], after: readonly string[]): string[] {
-  const [start, end] = commonEnds(before, after);
-  const kept = (from: number, to?: number): string[] => before.slice(from, to).map((line) => `  ${line}`);
-  const middle = aligned(before.slice(start, before.length - end), after.slice(start, after.length - end));
-  return [...kept(0, start), ...middle, ...kept(before.length - end)];
-}
-
-function aligned(old: readonly string[], next: readonly string[]): string[] {
-  if (old.length * next.length > PAIRS_MAX)
-    return [...old.map((line) => `- ${line}`), ...next.map((line) => `+ ${line}`)];
-  const width = next.length + 1;
-  const lengths = new Uint16Array((old.length + 1) * width);
-  const common = (i: number, j: number): number => lengths[i * width + j]!;
-  for (let i = old.length - 1; i >= 0; i--)
-    for (let j = next.length - 1; j >= 0; j--)
-      lengths[i * width + j] =
-        old[i] === next[j] ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
-  const lines: string[] = [];
-  for (let i = 0, j = 0; i < old.length || j < next.length;) {
-    if (old[i] === next[j]) {
-      lines.push(`  ${old[i++]}`);
-      j++;
-    } else if (j === next.length || (i < old.length && common(i + 1, j) >= common(i, j + 1)))
-      lines.push(`- ${old[i++]}`);
-    else lines.push(`+ ${next[j++]}`);
-  }
-  return lines;
-}
-
-/** How many items two lists share at their start, and how many more at their end. */
-function commonEnds(a: readonly string[], b: readonly string[]): [start: number, end: number] {
-  const most = Math.min(a.length, b.length);
-  let start = 0;
-  let end = 0;
-  while (start < most && a[start] === b[start]) start++;
-  while (start + end < most && a.at(-1 - end) === b.at(-1 - end)) end++;
-  return [start, end];
-}
+export const alignedLines = (before: readonly string[], after: readonly string[]): string[] =>
+  compareLines(before, after).map((line) => `${line.sign} ${line.text}`);
 
 /** Cuts a text to one short line. */
 export function clipped(whole: string, charsMax = 60): string {
@@ -83,10 +46,8 @@ export function shortChange(before: readonly string[], after: readonly string[])
       .find((line) => line.startsWith(sign))!
       .slice(2)
       .split(/([\s,:={}]+)/);
-  const old = words("-");
-  const next = words("+");
-  const [start, end] = commonEnds(old, next);
-  const part = (list: string[], from: number): string =>
-    clipped(list.slice(from, list.length - end).join(""), 40) || '""';
-  return `${part(old, Math.max(0, start - 2))} → ${part(next, start)}`;
+  const { head, middles } = splitCommonEnds(words("-"), words("+"));
+  const [old = [], next = []] = middles;
+  const part = (list: string[]): string => clipped(list.join(""), 40) || '""';
+  return `${part([...head.slice(-2), ...old])} → ${part(next)}`;
 }
