@@ -133,8 +133,8 @@ export interface Platform {
   profile?(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>>;
   /** Opens a WebSocket with request headers, to attach a spoke to its hub. Absent if the runtime cannot. */
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
-  /** The WebSockets of spokes, which stay open while this agent sleeps. Absent if the agent uses gossip. */
-  readonly hub?: Hub;
+  /** A hub's WebSockets to its spokes, which stay open while this agent sleeps. Absent if the agent uses gossip. */
+  readonly anchor?: Anchor;
   /** The names of the platform's own secrets that could be guessed. Absent if it has none. */
   readonly weakSecrets?: readonly string[];
   /** Compresses files that the agent keeps for long. If absent, they are stored as they are. */
@@ -409,12 +409,12 @@ export interface SocketListener {
 }
 
 /** WebSockets that the runtime keeps open while the agent sleeps. The runtime answers their pings. */
-export interface Hub {
+export interface Anchor {
   /** Returns the open links. */
-  links(): readonly HubLink[];
+  links(): readonly AnchorLink[];
 }
 /** The WebSocket of one spoke. */
-export interface HubLink {
+export interface AnchorLink {
   /** Unique, and stable for the lifetime of the WebSocket. */
   readonly id: string;
   /** The value last passed to `keep`, or "". It survives the agent's sleep. */

@@ -4,7 +4,7 @@
 import { atLeast, formatText } from "../../src/agent/telemetry/logger.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
-import type { Hub, Checkers, HttpProbe, LogLevel, Platform, ReportEvent } from "../../src/platform.ts";
+import type { Anchor, Checkers, HttpProbe, LogLevel, Platform, ReportEvent } from "../../src/platform.ts";
 import { SqlBlobs } from "./storage/blobs.ts";
 import { checkRefusal } from "./datacenter/check-refusal.ts";
 import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checker-protocol.ts";
@@ -27,7 +27,7 @@ export interface ObjectPlatformOptions {
   /** The Worker's objects, by datacenter name. */
   objects: ObjectNamespace;
   /** The sockets of spokes. */
-  hub: Hub;
+  anchor: Anchor;
   /** This datacenter's checkers; null without a CHECKER binding. */
   checkers: Pick<ObjectCheckersOptions, "objects" | "datacenter" | "regions"> | null;
   /** Called when the timer goes off. */
@@ -42,7 +42,7 @@ export class ObjectPlatform implements Platform {
   readonly blobs: SqlBlobs;
   readonly tables: SqlTables;
   readonly peers: Platform["peers"] = noPeers;
-  readonly hub: Hub;
+  readonly anchor: Anchor;
   readonly calls: OutgoingCalls;
   readonly http: HttpProbe;
   readonly checkQueue: OutgoingCalls["checks"];
@@ -76,8 +76,8 @@ export class ObjectPlatform implements Platform {
 
   constructor(options: ObjectPlatformOptions) {
     this.#options = options;
-    const { storage, hub } = options;
-    this.hub = hub;
+    const { storage, anchor } = options;
+    this.anchor = anchor;
     this.log = new SqlLogStore(storage);
     this.blobs = new SqlBlobs(storage);
     this.tables = new SqlTables(storage);

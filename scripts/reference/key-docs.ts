@@ -4,7 +4,7 @@ import { expand } from "../../src/config/settings/row.ts";
 
 const ROWS = new URL("../../src/config/settings/", import.meta.url);
 /** A doc comment, an optional field, and a call whose first argument is a key. */
-const ROW = /\/\*\*((?:(?!\*\/)[^])*)\*\/\s*(?:\w+: Row<[^=]+= )?\w+\(\s*"([a-z{][^"]*)"/g;
+const ROW = /\/\*\*((?:(?!\*\/)[^])*)\*\/\s*(?:\w+: SettingRow<[^=]+= )?\w+\(\s*"([a-z{][^"]*)"/g;
 
 /** A key's text, and the section of the reference that it belongs in. */
 export interface KeyDoc {

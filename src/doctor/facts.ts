@@ -42,7 +42,7 @@ export interface SharedSettings {
 }
 
 /** What a server said of them. */
-export interface ReportedServerSettings {
+export interface ServerSettings {
   Node: string;
   ReadReplica: boolean;
   /** Null if the server did not say. */
@@ -54,7 +54,7 @@ export interface ReportedServerSettings {
 }
 
 /** What may make an agent slow, as it has measured that itself. */
-export interface MeasuredPace {
+export interface Pace {
   /** Set if it has lately had no room for an idempotency key. */
   FullKeys?: FullKeys & { AgoMs: number };
   Links: LinkFigures[];
@@ -70,7 +70,7 @@ export interface MeasuredPace {
 export interface AgentPace {
   Node: string;
   /** Null if the agent did not say. */
-  Pace: MeasuredPace | null;
+  Pace: Pace | null;
   /** Why not, or "". */
   Error: string;
   /** The error's full code. */
@@ -108,7 +108,7 @@ export interface ServerProbe {
 }
 
 /** What an agent finds when it tries its servers. */
-export interface ServerReachability {
+export interface Reach {
   /** Whether it knows a leader. Null on a client agent. */
   Leader: boolean | null;
   /** How many servers of its group vote. 0 if it has no group. */
@@ -214,11 +214,11 @@ export interface AgentFacts {
   /** Absent before the first lock-out. */
   LockOut?: LockOutFacts;
   Clocks: ServerClock[];
-  Servers: ReportedServerSettings[];
+  Servers: ServerSettings[];
   /** The agent itself, and the servers that it believes to be alive. */
   Paces: AgentPace[];
   /** Absent without gossip. */
-  Reach?: ServerReachability;
+  Reach?: Reach;
   Strays?: StrayServer[];
   /** Empty at the newest format version. Absent if the leader could not be asked. */
   FormatHoldUps?: FormatHoldUp[];

@@ -8,7 +8,7 @@ import {
   slowLinkEffect,
   slowLinkText,
 } from "../types/link-figures.ts";
-import { type AgentFacts, type MeasuredPace, Unknown } from "./facts.ts";
+import { type AgentFacts, type Pace, Unknown } from "./facts.ts";
 import type { Finding, CheckVerdict } from "./finding.ts";
 
 const STARVED_SHARE = 0.25;
@@ -18,16 +18,16 @@ const WRITES_MIN = 4;
 const STUCK_MS = 2000;
 const LINKS_MAX = 8;
 
-type Measured = MeasuredPace & { readonly Node: string };
+type Measured = Pace & { readonly Node: string };
 
 const measured = ({ Paces }: AgentFacts): Measured[] =>
   Paces.flatMap(({ Node, Pace }) => (Pace === null ? [] : [{ Node, ...Pace }]));
 
-const isStarved = ({ Stalls }: MeasuredPace): boolean =>
+const isStarved = ({ Stalls }: Pace): boolean =>
   Stalls !== undefined && Stalls.TotalMs >= STARVED_SHARE * Stalls.PeriodMs;
 
 /** The end of a write is noticed late while the process is held up, so the longest stall does not count. */
-function hasSlowDisk({ Disk, Stalls }: MeasuredPace): boolean {
+function hasSlowDisk({ Disk, Stalls }: Pace): boolean {
   if (Disk === undefined) return false;
   const { Writes, TotalMs, StuckMs } = Disk;
   const stallMs = Stalls?.LongestMs ?? 0;

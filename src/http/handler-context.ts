@@ -61,7 +61,7 @@ export type HandlerAgent = Pick<
   Agent,
   "config" | "datacenter" | "defaultQuery" | "endpoints" | "log" | "random" | "route" | "timers"
 > & {
-  readonly platform: Pick<Platform, "gzip" | "gzipStreams" | "host" | "hub" | "random"> & {
+  readonly platform: Pick<Platform, "gzip" | "gzipStreams" | "host" | "anchor" | "random"> & {
     readonly tables?: unknown;
   };
 };

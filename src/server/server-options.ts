@@ -13,7 +13,7 @@ import type { MembershipSettings } from "./group/autopilot.ts";
 import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
 
 /** What the configuration says about a server. */
-export interface ServerSettings {
+export interface ConfiguredServerSettings {
   id: string;
   nodeName: string;
   /** The `host:port` where it accepts calls. */
@@ -37,7 +37,7 @@ export interface ServerSettings {
 }
 
 /** A server's settings and dependencies. The caller supplies group membership and addresses. */
-export interface ServerOptions extends ServerSettings {
+export interface ServerOptions extends ConfiguredServerSettings {
   platform: Platform;
   /** Called if the server has no data. Null if it joins a group or is bootstrapped later. */
   bootstrap(): Configuration | null;

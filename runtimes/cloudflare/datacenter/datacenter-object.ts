@@ -223,7 +223,7 @@ export class DatacenterObject {
       storage,
       objects: DATACENTER,
       checkers: CHECKER === undefined ? null : { objects: CHECKER, datacenter, regions },
-      hub: hubOf(this.#sockets),
+      anchor: hubOf(this.#sockets),
       wake: () => running?.wake(),
       busyChanged: () => this.#checkIdle(),
     });

@@ -2,7 +2,7 @@
 // that it is alive (src/agent/pool/hub-pool.ts). Its member record is stored in the socket's attachment, and
 // Cloudflare answers its pings.
 import { CLOSED, SPOKE_PATH } from "../../../src/agent/pool/spoke-messages.ts";
-import type { Hub, HubLink } from "../../../src/platform.ts";
+import type { Anchor, AnchorLink } from "../../../src/platform.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { attach, attachmentOf, hangUp, type ObjectSockets, type SocketPurpose } from "./sockets.ts";
 
@@ -30,12 +30,12 @@ export const spokes: SocketPurpose = {
   },
 };
 
-/** Implements `Hub` on the object's sockets. */
-export const hubOf = (sockets: ObjectSockets): Hub => ({
+/** Implements `Anchor` on the object's sockets. */
+export const hubOf = (sockets: ObjectSockets): Anchor => ({
   links: () => sockets.of(NAME).flatMap((socket) => (socket.readyState === OPEN ? [linkOf(socket, sockets)] : [])),
 });
 
-function linkOf(socket: ObjectSocket, sockets: ObjectSockets): HubLink {
+function linkOf(socket: ObjectSocket, sockets: ObjectSockets): AnchorLink {
   const { id, sinceMs } = attachmentOf<Attachment>(socket);
   return {
     id,

@@ -70,11 +70,11 @@ export class LanPools {
     this.spoke =
       config.hubUrl === "" ? null : needs().spoke({ ...given, ...hubConnection(config, platform), attached });
     this.hub =
-      platform.hub === undefined
+      platform.anchor === undefined
         ? null
         : new HubPool({
             ...given,
-            hub: platform.hub,
+            hub: platform.anchor,
             blobs: platform.blobs,
             nodes,
             log: logs.logger(`${module}.lan`),

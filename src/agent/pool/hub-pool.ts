@@ -7,7 +7,7 @@
 // - The runtime drops all sockets (on a deploy): spokes have `RETURN_MS` after startup to reconnect.
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
-import type { Hub, HubLink, Blobs } from "../../platform.ts";
+import type { Anchor, AnchorLink, Blobs } from "../../platform.ts";
 import type { PoolNode } from "../../server/leader/member-to-catalog.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
@@ -23,7 +23,7 @@ import type { PoolListener, PoolOptions } from "./gossip-pool.ts";
 
 /** Dependencies of `HubPool`. */
 export interface HubPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers"> {
-  readonly hub: Hub;
+  readonly hub: Anchor;
   readonly blobs: Pick<Blobs, "read" | "write">;
   readonly log: Logger;
   readonly listener: Pick<PoolListener, "member" | "userEvent">;
@@ -47,7 +47,7 @@ const MESSAGE_CHARS_MAX = 65_536;
 
 interface Known {
   readonly view: MemberView;
-  readonly link: HubLink | null;
+  readonly link: AnchorLink | null;
   /** Epoch milliseconds: the reconnect deadline of a live member without a link, or the time it failed or left. */
   readonly atMs: number;
 }
@@ -104,7 +104,7 @@ export class HubPool implements LanPool {
   }
 
   /** Handles a message from a spoke, or from an agent that is trying to join. */
-  message(link: HubLink, sent: string): void {
+  message(link: AnchorLink, sent: string): void {
     const message = sent.length > MESSAGE_CHARS_MAX ? null : decodeSpokeMessage(sent);
     if (message === null) return refuse(link, "the message is malformed or from an incompatible version");
     if (message.type === "hello") return this.#hello(link, message);
@@ -128,7 +128,7 @@ export class HubPool implements LanPool {
   }
 
   /** Called when either side closes a spoke's socket. */
-  closed(link: HubLink): void {
+  closed(link: AnchorLink): void {
     const known = this.#linked(link);
     if (known === undefined) return;
     this.#known.set(known.view.name, { view: known.view, link: null, atMs: this.#options.wall() + GRACE_MS });
@@ -175,7 +175,7 @@ export class HubPool implements LanPool {
 
   // ---------------------------------------------------------------------------------------------------------- changes
 
-  #hello(link: HubLink, { name, tags, versions }: SpokeRecord): void {
+  #hello(link: AnchorLink, { name, tags, versions }: SpokeRecord): void {
     this.#fill();
     const record = JSON.stringify({ name, tags, versions });
     const fault = record.length > RECORD_CHARS_MAX ? "its tags are too long" : this.#fault(link, name, tags);
@@ -204,7 +204,7 @@ export class HubPool implements LanPool {
   }
 
   /** Returns the reason to refuse a spoke, or null to admit it. */
-  #fault(link: HubLink, name: string, tags: Tags): string | null {
+  #fault(link: AnchorLink, name: string, tags: Tags): string | null {
     const { datacenter } = this.#options;
     if (tags["dc"] !== datacenter) return `this is datacenter '${datacenter}', not '${tags["dc"] ?? ""}'`;
     if (hasOlderTags(tags)) return olderMessage(`Member '${name}'`);
@@ -222,7 +222,7 @@ export class HubPool implements LanPool {
     return null;
   }
 
-  #linked(link: HubLink): Known | undefined {
+  #linked(link: AnchorLink): Known | undefined {
     if (link.record === "") return undefined;
     const known = this.#known.get((JSON.parse(link.record) as SpokeRecord).name);
     return known?.link?.id === link.id ? known : undefined;
@@ -261,14 +261,14 @@ export class HubPool implements LanPool {
     return null;
   }
 
-  #tell(event: MemberEventKind, member: MemberView, except: HubLink | null = null): void {
+  #tell(event: MemberEventKind, member: MemberView, except: AnchorLink | null = null): void {
     const { log, listener } = this.#options;
     log.info(`serf: ${EVENT_WORDS[event]}: ${member.name} ${member.tags["addr"] ?? ""}`);
     listener.member(event, member);
     this.#broadcast({ type: "member", event, member }, except);
   }
 
-  #broadcast(message: HubMessage, except: HubLink | null): void {
+  #broadcast(message: HubMessage, except: AnchorLink | null): void {
     const sent = encodeMessage(message);
     for (const { link } of this.#known.values()) if (link !== null && link.id !== except?.id) link.send(sent);
   }
@@ -346,9 +346,9 @@ export class HubPool implements LanPool {
 const readGone = (bytes: Uint8Array | null): readonly Gone[] =>
   bytes === null ? [] : (JSON.parse(text(bytes)) as readonly Gone[]);
 
-const say = (link: HubLink, message: HubMessage): void => link.send(encodeMessage(message));
+const say = (link: AnchorLink, message: HubMessage): void => link.send(encodeMessage(message));
 
-function refuse(link: HubLink, why: string): void {
+function refuse(link: AnchorLink, why: string): void {
   say(link, { type: "refused", why });
   link.close(CLOSED.refused, why);
 }

@@ -1,11 +1,11 @@
 // Turns an agent's configuration into the settings of its server.
 import type { AgentConfig } from "../../config/config-types.ts";
 import { raftTimings } from "../../server/consensus/election-timeout.ts";
-import type { ServerSettings } from "../../server/server-options.ts";
+import type { ConfiguredServerSettings } from "../../server/server-options.ts";
 import { serverAddress } from "../pool/member-address.ts";
 
 /** The settings. */
-export function serverSettings(config: AgentConfig): ServerSettings {
+export function serverSettings(config: AgentConfig): ConfiguredServerSettings {
   const { nodeId: id, nodeName, datacenter, primaryDatacenter, kvReplication, sessionTtlMinMs, acl } = config;
   const { raft, autopilot } = config;
   const ownAddress = serverAddress(config);

@@ -84,7 +84,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
 async function register(c: Context): Promise<Reply> {
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
   const given = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
-  const isWorker = c.agent.platform.hub !== undefined;
+  const isWorker = c.agent.platform.anchor !== undefined;
   const [definition, warning] = isWorker ? withSenderAddress(given, c.request.remoteAddress) : [given, ""];
   // As in Consul, only these two values turn the option on.
   const replace = ["", "true"].includes(c.query.get("replace-existing-checks") ?? "false");

@@ -8,7 +8,7 @@ import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import { buildConfig } from "../../../src/config/agent-config.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
-import type { HubLink } from "../../../src/platform.ts";
+import type { AnchorLink } from "../../../src/platform.ts";
 import type { PoolNode } from "../../../src/server/leader/member-to-catalog.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 
@@ -27,7 +27,7 @@ const SILENT = 4002;
 const REFUSED = 4003;
 
 /** A socket as the runtime keeps it. */
-class Link implements HubLink {
+class Link implements AnchorLink {
   readonly id: string;
   record = "";
   heardAtMs: number;

@@ -31,7 +31,7 @@ class Setting {
     const retryJoin = { addresses: [HUB], intervalMs: 1000, attemptsMax: 0 };
     this.pool = new SpokePool({
       ...poolSettings(testConfig({}), "lan"),
-      hub: HUB,
+      hubUrl: HUB,
       token: "",
       retryJoin,
       timers,

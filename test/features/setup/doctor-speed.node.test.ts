@@ -1,7 +1,7 @@
 // The check `speed` of `doctor`. test/system/slow-links/doctor-rows.ts has it on real links.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AgentFacts, MeasuredPace } from "../../../src/doctor/facts.ts";
+import type { AgentFacts, Pace } from "../../../src/doctor/facts.ts";
 import { Unknown } from "../../../src/doctor/facts.ts";
 import { speed } from "../../../src/doctor/speed-check.ts";
 import type { LinkFigures } from "../../../src/types/link-figures.ts";
@@ -22,7 +22,7 @@ const THIN = link({ Sent: { BytesPerSecond: 250_000, AgoMs: 1000 }, EntriesBehin
 const STARVED = { PeriodMs: 30_000, TotalMs: 20_000, LongestMs: 900 };
 const SLOW_DISK = { Writes: 10, TotalMs: 4000, LongestMs: 500, StuckMs: 0 };
 
-function problems(a: Partial<MeasuredPace>, b: Partial<MeasuredPace> | null = {}): string[] {
+function problems(a: Partial<Pace>, b: Partial<Pace> | null = {}): string[] {
   const Paces = [
     { Node: "a", Pace: { Links: [], ...a }, Error: "" },
     { Node: "b", Pace: b && { Links: [], ...b }, Error: b ? "" : "no answer", Code: "timeout" },

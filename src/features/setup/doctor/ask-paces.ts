@@ -3,7 +3,7 @@ import { toRead } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { STALLS_PERIOD_MS } from "../../../agent/telemetry/agent-metrics.ts";
-import type { AgentPace, MeasuredPace } from "../../../doctor/facts.ts";
+import type { AgentPace, Pace } from "../../../doctor/facts.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { fullCodeOf, OperationalError } from "../../../types/error.ts";
@@ -11,8 +11,8 @@ import type { Journal } from "../../history/journal/journal.ts";
 
 const ERROR_CHARS_MAX = 300;
 
-function ownPace({ links, instruments, role, platform }: Agent): MeasuredPace {
-  const pace: MeasuredPace = { Links: links.figures };
+function ownPace({ links, instruments, role, platform }: Agent): Pace {
+  const pace: Pace = { Links: links.figures };
   const full = role.server?.keyRefusals.recent;
   if (full) pace.FullKeys = full;
   // A Worker's timers wait while it sleeps, and it has no disk.
@@ -37,7 +37,7 @@ function ownPace({ links, instruments, role, platform }: Agent): MeasuredPace {
 }
 
 /** One server's measurements. */
-export const serverPace: AgentAction<null, MeasuredPace> = {
+export const serverPace: AgentAction<null, Pace> = {
   kind: "action",
   at: "server",
   isWrite: false,

@@ -2,7 +2,7 @@
 import type { Agent } from "../../../agent/agent.ts";
 import { splitHostPort, withPort } from "../../../agent/pool/member-address.ts";
 import { isReadReplica, serverTags } from "../../../agent/pool/member-tags.ts";
-import type { PortProbe, ServerReachability, ServerProbe } from "../../../doctor/facts.ts";
+import type { PortProbe, Reach, ServerProbe } from "../../../doctor/facts.ts";
 import { PING_PATH } from "../../../rpc/ping.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { faultOf } from "./call-fault.ts";
@@ -20,7 +20,7 @@ interface Target extends Omit<ServerProbe, "Ports"> {
 }
 
 /** Null without gossip: a hub and its spokes have no ports. */
-export async function reachOf(agent: Agent): Promise<ServerReachability | null> {
+export async function reachOf(agent: Agent): Promise<Reach | null> {
   if (agent.lan.gossip === null) return null;
   const { server } = agent.role;
   const targets = (await targetsOf(agent)).slice(0, SERVERS_MAX);

@@ -4,7 +4,7 @@ import { toRead } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { isReadReplica } from "../../../agent/pool/member-tags.ts";
-import type { ReportedServerSettings, SharedSettings } from "../../../doctor/facts.ts";
+import type { ServerSettings, SharedSettings } from "../../../doctor/facts.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
@@ -39,10 +39,10 @@ export const serverSettings: AgentAction<null, SharedSettings> = {
 };
 
 /** The settings of the servers that the agent believes to be alive. */
-export function settingsOf(agent: Agent, token: string): Promise<ReportedServerSettings[]> {
+export function settingsOf(agent: Agent, token: string): Promise<ServerSettings[]> {
   const { config, lan, network } = agent;
   const request = newRequest(serverSettings, null, { token, datacenter: "" });
-  const ask = async (peer: Agent["lan"]["servers"][number]): Promise<ReportedServerSettings> => {
+  const ask = async (peer: Agent["lan"]["servers"][number]): Promise<ServerSettings> => {
     const member = lan.pool.members.find(({ tags }) => tags.id === peer.id);
     const server = { Node: member?.name ?? peer.address, ReadReplica: isReadReplica(member?.tags ?? {}), Error: "" };
     if (peer.id === config.nodeId) return { ...server, Settings: ownSettings(agent) };
