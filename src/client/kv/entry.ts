@@ -41,7 +41,7 @@ export interface KvEntry<T> {
    * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key run one at a time,
    * and a conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined,
    * nothing is written. Only the last call of `change` takes effect. Returns the stored value. The key keeps its
-   * expiry time, unless `ttlMs` gives a new one. With `json(schema)`, fields that `change` leaves alone stay as stored.
+   * expiry time, unless `ttlMs` gives a new one. With `json(schema)`, stored fields that the schema strips are kept.
    * @throws Error after 100 conflicts, if the schema would lose or alter data, or if an expiring key that ended
    * meanwhile would become permanent; ClientError, or TimeoutError after `silenceMs`: the write may have happened
    */

@@ -1,24 +1,18 @@
-// Writes the result of an `update` through `json(schema)`. A schema drops fields and transforms others, and cannot be
-// run backwards. So this applies only the function's changes to the stored JSON, and reads the result once more.
+// Writes the result of an `update` through `json(schema)`: the function's result, plus the fields that the schema
+// stripped. If the schema cannot read its own output, what the function left alone stays as stored instead.
 // Plain `json()` takes the same way if the value has an integer that parsing would round.
 import { parseJson, stringifyJson } from "../json.ts";
-import { identityOf } from "../process-wide.ts";
 import { type Codec, json } from "./codec.ts";
-
-type Fields = Record<string, unknown>;
-
-/** A part of the parsed value, as it was before the function could change it. */
-interface Origin {
-  /** Its JSON in the store. Undefined if the schema added it, as with a default. */
-  readonly stored?: unknown;
-  /** See `print`. */
-  readonly printed?: string;
-  /** Its fields or items, if it has the same form as in the store. */
-  readonly parts?: ReadonlyMap<string, Origin>;
-}
+import { type FieldRecord, fieldOf, isSameForm, partAt, print } from "./compare.ts";
+import { type MergeChoices, merged, type PartOrigin, originsOf, strippedFrom } from "./origins.ts";
 
 /** Gives the text to store for a changed value, and what a read of that gives. @throws Error if something is lost */
 export type WriteBack<T> = (changed: T) => [encoded: string | Uint8Array, value: T];
+
+/** Applies the schema to a text. Undefined if it is rejected. */
+type Reader<T> = (text: string) => T | undefined;
+/** Gives the text of the changed value. */
+type Writer = (keepsStripped: MergeChoices["keepsStripped"], unchanged: MergeChoices["unchanged"]) => string;
 
 /**
  * Call this before anything can change `value`.
@@ -29,158 +23,117 @@ export function writeBack<T>(key: string, codec: Codec<T>, value: T | null, byte
   // Without a schema, only an integer that is too long for a number can be lost.
   if (stored === null || (codec === json() && !/\d{16}/.test(stored)))
     return (changed) => [codec.encode(changed), changed];
-  const origins = new Map<unknown, Origin>();
-  const rootOf = (parsed: unknown): Origin | undefined =>
-    bytes && originOf(parseJson(stored), parsed, codec.decode(bytes), origins);
-  // If reading has lost nothing, it does not matter which object came from where.
-  const isIntact = !!bytes && stringifyJson(value) === stored;
-  const before = isIntact ? undefined : rootOf(value);
-  const refuse = (path: readonly string[]): never => {
-    throw new Error(
-      `${key}: nothing was written, because ${path.length ? JSON.stringify(path.join(".")) : "the value"} would lose ` +
-        "or alter data: change objects in place instead of copying them, or use json() and no schema",
-    );
-  };
-  const decode = (encoded: string): T => {
+  let cause: unknown;
+  const read: Reader<T> = (text) => {
     try {
-      return codec.decode(new TextEncoder().encode(encoded));
-    } catch (cause) {
-      const advice = "correct it, or if the schema has a transform, make this change with json() and no schema";
-      throw new Error(`${key}: nothing was written, because the schema rejects the new value: ${advice}\n${cause}`, {
+      return codec.decode(new TextEncoder().encode(text));
+    } catch (error) {
+      cause = error;
+      return undefined;
+    }
+  };
+  const fail = (reason: string, options?: ErrorOptions): never => {
+    throw new Error(`${key}: nothing was written, because ${reason}`, options);
+  };
+  const refuse: MergeChoices["refuse"] = (path, mayBeCopied) =>
+    fail(`${nameOf(path)} would lose stored data: ${mayBeCopied ? IN_PLACE : ""}${NO_SCHEMA}`);
+  const isReadBack = (output: unknown): boolean => print(read(stringifyJson(output))) === print(output);
+  // If reading has lost nothing, it does not matter which object came from where.
+  const isIntact = !bytes || stringifyJson(value) === stored;
+  const origins = isIntact ? undefined : originsOf(stored, value, read);
+  const wasReadBack = isIntact || isReadBack(value);
+
+  return (changed) => {
+    const plain = stringifyJson(changed);
+    const write: Writer = (keepsStripped, unchanged) =>
+      origins ? stringifyJson(merged(changed, origins, { keepsStripped, unchanged, refuse })) : plain;
+    const expected = wasReadBack ? read(plain) : undefined;
+    // A schema may normalise the result, as `trim` does. Unlike a conversion, that changes nothing the second time.
+    // What JSON itself drops, such as the items of a Set, is not normalised but lost.
+    const isNormalised = (): boolean => print(parseJson(plain)) === print(changed) && isReadBack(expected);
+    if (expected !== undefined && (print(expected) === print(changed) || isNormalised())) {
+      const result = withStripped(changed, expected, write, (text) => (text === plain ? expected : read(text)));
+      if (result) return result;
+    }
+    const encoded = withStoredForms(write, read);
+    const result = read(encoded);
+    if (result === undefined)
+      return fail(`the schema rejects the new value: correct it, or for a transform, ${NO_SCHEMA}\n${cause}`, {
         cause,
       });
-    }
-  };
-  return (changed) => {
-    const encoded = stringifyJson(isIntact ? changed : merged(changed, before, origins, refuse));
-    const read = decode(encoded);
-    if (isIntact && print(read) === print(changed)) return [encoded, read];
-    const root = isIntact ? rootOf(codec.decode(bytes)) : before;
-    const path = misreadAt(changed, read, root);
-    return path ? refuse(path) : [encoded, read];
+    const path = misreadAt(changed, result, (origins ?? (bytes && originsOf(stored, read(stored), read)))?.root);
+    return path ? fail(`the schema would read ${nameOf(path)} back as another value: ${NO_SCHEMA}`) : [encoded, result];
   };
 }
 
-/** @param again the same part from a second decoding. @param origins gets each stored object, by its parsed form */
-function originOf(stored: unknown, parsed: unknown, again: unknown, origins: Map<unknown, Origin>): Origin {
-  const printed = print(parsed);
-  // A default that differs each time, such as an ID, counts as a change. Otherwise the next read would have another.
-  if (stored === undefined) return printed === print(again) ? { printed } : {};
-  if (!isSameForm(stored, parsed)) return { stored, printed };
-  const parts = new Map<string, Origin>();
-  for (const [name, part] of Object.entries(parsed as Fields))
-    if (part !== undefined) parts.set(name, originOf(fieldOf(stored, name), part, fieldOf(again, name), origins));
-  const origin = { stored, printed, parts };
-  origins.set(parsed, origin);
-  return origin;
+const IN_PLACE = "change objects in place instead of copying them, remove and add them in separate updates, or ";
+const NO_SCHEMA = "make this change with json() and no schema";
+
+const nameOf = (path: readonly string[]): string => (path.length ? JSON.stringify(path.join(".")) : "the value");
+
+/** The function's result with what the schema stripped, if that reads as `expected`, like the result alone. */
+function withStripped<T>(changed: T, expected: T, write: Writer, read: Reader<T>): [string, T] | undefined {
+  const attempt = (keeps: MergeChoices["keepsStripped"]): [string, T] | undefined => {
+    const encoded = write(keeps, (value, { stored, isLossy }) => (isLossy ? stored : value));
+    const result = read(encoded);
+    return result !== undefined && agree(changed, expected, result) ? [encoded, result] : undefined;
+  };
+  const names = new Set<string>();
+  // A field that changes the reading was not stripped but consumed, as by a migration, and would undo the change.
+  const withoutConsumed = (): [string, T] | undefined => {
+    for (const name of names) if (!attempt((each) => each === name)) names.delete(name);
+    return attempt((name) => names.has(name));
+  };
+  return attempt((name) => !!names.add(name)) ?? withoutConsumed();
 }
 
-/** The JSON to store for `changed`. */
-function merged(
-  changed: unknown,
-  root: Origin | undefined,
-  origins: ReadonlyMap<unknown, Origin>,
-  refuse: (path: readonly string[]) => never,
-): unknown {
-  const used = new Set<Origin>();
-  /** Items and fields. Nothing shows whether one that is gone was removed, or was replaced by an edited copy. */
-  const oldItems: [Origin, string[]][] = [];
-
-  const merge = (value: unknown, here: Origin | undefined, path: string[]): unknown => {
-    // An object that was moved takes its unknown fields along.
-    const origin = origins.get(value) ?? here ?? {};
-    const { stored, printed, parts } = origin;
-    used.add(origin);
-    if (!parts && printed === print(value)) return stored;
-    const isTransformed = !parts && Object(stored) === stored;
-    if (isTransformed && value !== null && !isWhole(origin)) refuse(path);
-    if (Array.isArray(value)) return mergeItems(value, Array.isArray(stored) ? origin : {}, path);
-    return isRecord(value) ? mergeFields(value, isRecord(stored) ? origin : {}, path) : value;
-  };
-
-  const mergeFields = (value: Fields, { stored = {}, parts }: Origin, path: string[]): Fields => {
-    const fields = new Map(Object.entries(stored as Fields));
-    const hasUnknown = [...fields.keys()].some((name) => !parts?.has(name));
-    for (const name of parts?.keys() ?? []) {
-      // The schema may have made this field from one with another name, and would do so again.
-      if (fieldOf(value, name) === undefined && !fields.delete(name) && hasUnknown) refuse([...path, name]);
-    }
-    const copies = Object.keys(value).filter((name) => isRecord(value[name]) && !origins.has(value[name]));
-    const now = new Map(copies.map((name) => [name, print(value[name])]));
-    const gained = new Set(
-      copies.filter((name) => now.get(name) !== parts?.get(name)?.printed).map((name) => now.get(name)),
+/** The function's changes alone, and those defaults that read back, since a computed one may differ next time. */
+function withStoredForms(write: Writer, read: Reader<unknown>): string {
+  /** What the schema added, by field name. */
+  const added = new Map<string | undefined, [path: string[], printed?: string][]>();
+  const textWith = (names: readonly unknown[]): string =>
+    write(
+      () => true,
+      (value, { stored }, path) => (stored === undefined && names.includes(path.at(-1)) ? value : stored),
     );
-    const hasNewName = copies.some((name) => !parts?.has(name));
-    for (const [name, part] of parts ?? []) {
-      const field = fieldOf(value, name);
-      // Its copy may be under another name now, where it would get other unknown fields, or none.
-      if (field === undefined && hasNewName) oldItems.push([part, [...path, name]]);
-      if (gained.has(part.printed) && print(field) !== part.printed && !isWhole(part)) refuse([...path, name]);
-    }
-    for (const [name, field] of Object.entries(value))
-      if (field !== undefined) fields.set(name, merge(field, parts?.get(name), [...path, name]));
-    return Object.fromEntries(fields);
-  };
+  write(
+    () => true,
+    (_, { stored, printed }, path) => {
+      const name = path.at(-1);
+      if (stored === undefined) (added.get(name) ?? added.set(name, []).get(name)!).push([path, printed]);
+    },
+  );
+  return textWith(
+    [...added.keys()].filter((name) => {
+      const result = read(textWith([name]));
+      return added.get(name)!.every(([path, printed]) => print(partAt(result, path)) === printed);
+    }),
+  );
+}
 
-  const mergeItems = (value: unknown[], { parts }: Origin, path: string[]): unknown[] => {
-    const present = new Set(value.map((item) => origins.get(item)));
-    const equals = new Map<string | undefined, Origin[]>();
-    for (const part of [...(parts?.values() ?? [])].reverse()) {
-      oldItems.push([part, path]);
-      if (present.has(part)) continue;
-      if (!equals.has(part.printed)) equals.set(part.printed, []);
-      equals.get(part.printed)!.push(part);
-    }
-    return value.map((item, at) =>
-      merge(item, origins.get(item) ?? equals.get(print(item))?.pop(), [...path, `${at}`]),
-    );
-  };
-
-  const result = merge(changed, root, []);
-  for (const [item, path] of oldItems) if (!used.has(item) && !isWhole(item)) refuse(path);
-  return result;
+/** Whether two readings of `value` are the same, but for defaults that it lacks, which may differ each time. */
+function agree(value: unknown, one: unknown, other: unknown): boolean {
+  if (one === other || print(one) === print(other)) return true;
+  if (value === undefined) return one !== undefined && other !== undefined;
+  return (
+    isSameForm(one, other) &&
+    Object.keys({ ...(one as FieldRecord), ...(other as FieldRecord) }).every((name) =>
+      agree(fieldOf(value, name), fieldOf(one, name), fieldOf(other, name)),
+    )
+  );
 }
 
 /** The path of a change that `read` does not show. Other fields may differ, since a schema can derive them. */
-function misreadAt(value: unknown, read: unknown, origin?: Origin): string[] | undefined {
+function misreadAt(value: unknown, read: unknown, origin?: PartOrigin): string[] | undefined {
   const printed = print(value);
   if (value === undefined || printed === origin?.printed || printed === print(read)) return undefined;
   if (!isSameForm(value, read)) return [];
-  for (const [name, part] of Object.entries(value as Fields)) {
+  for (const [name, part] of Object.entries(value as FieldRecord)) {
     const path = misreadAt(part, fieldOf(read, name), Array.isArray(value) ? undefined : origin?.parts?.get(name));
     if (path) return [name, ...path];
   }
+  // The schema may have made a removed field from one with another name, and done so again.
+  for (const [name, part] of origin && strippedFrom(origin).length ? origin.parts! : [])
+    if (fieldOf(value, name) === undefined && print(fieldOf(read, name)) === part.printed) return [name];
   return undefined;
 }
-
-/** Whether the parsed value has all that is stored. */
-function isWhole({ stored, printed, parts }: Origin): boolean {
-  if (!parts) return stored === undefined || print(stored) === printed;
-  return Object.keys(stored as Fields).every((name) => parts.has(name) && isWhole(parts.get(name)!));
-}
-
-/** A text that is the same for equal values, also for those that JSON lacks. The order of fields does not count. */
-function print(value: unknown): string {
-  if (Object(value) !== value) return typeof value === "string" ? JSON.stringify(value) : String(value);
-  const { toJSON } = value as Fields;
-  if (typeof toJSON === "function") return print(toJSON.call(value));
-  if (Array.isArray(value)) return `[${value.map(print)}]`;
-  if (Symbol.iterator in (value as object)) return `<${Array.from(value as Iterable<unknown>, print)}>`;
-  if (!isRecord(value)) return `#${identityOf(value as object)}`;
-  const names = Object.keys(value).filter((name) => value[name] !== undefined);
-  return `{${names.sort().map((name) => JSON.stringify(name) + print(value[name]))}}`;
-}
-
-/** Whether this is an object that consists of its fields, unlike a Date, a Set or a RegExp. */
-function isRecord(value: unknown): value is Fields {
-  if (!value || typeof value !== "object" || Symbol.iterator in value) return false;
-  // A comparison with `Object.prototype` would miss the objects of another realm.
-  const isPlain = !Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value);
-  return typeof (value as Fields).toJSON !== "function" && (isPlain || Object.keys(value).length > 0);
-}
-
-const isSameForm = (one: unknown, other: unknown): boolean =>
-  Array.isArray(one) ? Array.isArray(other) && one.length === other.length : isRecord(one) && isRecord(other);
-
-const fieldOf = (value: unknown, name: string): unknown =>
-  Object.hasOwn(Object(value), name) ? (value as Fields)[name] : undefined;
