@@ -72,7 +72,7 @@ const QUERY: Record<string, Parameter> = {
     STRING,
     "Answers 409 if the check, or the service's check `service:ID`, has other notes. Not in Consul.",
   ],
-  "prefer-servers": [FLAG, "Makes it a URL that the servers check, if they can. Not in Consul."],
+  "prefer-servers": [FLAG, "Says that the service is a URL, which the servers check if they can. Not in Consul."],
   "take-over": [FLAG, "Also replaces another URL with this ID that came from another agent. Not in Consul."],
   "replace-existing-checks": [BOOLEAN, "Removes the service's checks that the body does not list."],
   rights: [FLAG, "Also tells whether the token may write anything."],

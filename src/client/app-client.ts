@@ -162,6 +162,7 @@ export function clientWith<D extends Discovery>(
       ...[...registrations.keys(), ...leads].map((each) => each.close()),
     ]);
   };
+  const urls = new Set<string>();
   const client: ReturnType<typeof clientWith<D>> = {
     discover: (name, given) => find(feeds.feedOf, clock, waitUntil, name, given),
     lock: lock as Client["lock"],
@@ -184,13 +185,17 @@ export function clientWith<D extends Discovery>(
     },
     register: (service, given) =>
       register({ ...client, addresses: failover?.addresses }, clock, registrations, service, given),
-    registerUrl: (name, url, given) => registerUrl(sendUrl(transport, !!failover), name, url, given),
+    async registerUrl(name, url, given) {
+      const id = await registerUrl(sendUrl(transport, !!failover), name, url, given);
+      urls.add(id);
+      return id;
+    },
     close,
     [asyncDispose]: close,
     kv: kvArea(transport, feeds, updater(clock), waitUntil),
     catalog: catalogArea(transport),
     health: healthArea(transport),
-    agent: agentArea(transport),
+    agent: agentArea(transport, urls),
     session: sessionArea(transport),
     txn: txnCall(transport),
     query: queryArea(transport),

@@ -38,7 +38,8 @@ export function catalogClient(route: Route, tokens: AgentTokens): CatalogClient 
   };
 }
 
-function aliasToken(tokens: AgentTokens, local: LocalState, alias: string): string {
+/** The token with which an alias check reads. */
+export function aliasToken(tokens: AgentTokens, local: LocalState, alias: string): string {
   const record = local.checks.get(alias);
   return record === undefined ? "" : tokenFor(record, tokens);
 }

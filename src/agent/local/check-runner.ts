@@ -41,6 +41,14 @@ export interface AliasQuery {
   hasService(node: string, serviceId: string, alias: string): Promise<boolean>;
 }
 
+/** Follows a service that the agent lacks, until `signal` aborts. `show` gets its checks, or null if there is none. */
+export type FollowElsewhere = (
+  serviceId: string,
+  token: () => string,
+  signal: AbortSignal,
+  show: (checks: readonly HealthCheck[] | null) => void,
+) => void;
+
 /** Dependencies of `CheckRunner`. */
 export interface CheckRunnerOptions {
   local: LocalState;
@@ -59,6 +67,8 @@ export interface CheckRunnerOptions {
   aliases?: AliasQuery;
   /** The rights of an alias check's token, or null if they are unknown. Absent if there is no access control. */
   aliasRights?: (id: string) => Rights | null | Promise<Rights | null>;
+  /** For aliases without a node, whose service the agent does not have. `tokenOf` takes the alias's ID. */
+  elsewhere?: { follow: FollowElsewhere; tokenOf(id: string): string } | null;
   /** Called when a TTL check is renewed, so that its state can be persisted for `ttlMs`. Not if the agent sleeps. */
   renewed?: (id: string, status: CheckStatus, output: string, ttlMs: number) => void;
   /** False while memory is short. */
@@ -85,6 +95,8 @@ export class CheckRunner {
   readonly #running = new Map<string, AbortController>();
   /** Targets of the alias checks that point at this node, by check id. */
   readonly #localAliases = new Map<string, AliasTarget>();
+  /** What is known of those targets that the agent does not have, by the alias's id. */
+  readonly #elsewhere = new Map<string, { stop: AbortController; checks: readonly HealthCheck[] | null }>();
   /** The checks with an interval that have had no result since they were registered. */
   readonly #unrun = new Set<string>();
   readonly #unsubscribe: () => void;
@@ -175,6 +187,7 @@ export class CheckRunner {
     for (const controller of this.#running.values()) controller.abort();
     this.#running.clear();
     this.#localAliases.clear();
+    for (const id of this.#elsewhere.keys()) this.#stopElsewhere(id);
   }
 
   #fitted(output: string): string {
@@ -258,6 +271,7 @@ export class CheckRunner {
         this.#running.get(effect.id)?.abort();
         this.#running.delete(effect.id);
         this.#localAliases.delete(effect.id);
+        this.#stopElsewhere(effect.id);
         this.#kept?.unfinished.ended(effect.id);
         break;
       case "status": {
@@ -334,7 +348,28 @@ export class CheckRunner {
     for (const [id, target] of concerned.sort(([a], [b]) => (a < b ? -1 : 1))) this.#evaluateAlias(id, target);
   }
 
+  /** Follows an alias's target elsewhere for as long as the agent does not have it. */
+  #lookElsewhere(id: string, target: AliasTarget): void {
+    const { local, elsewhere } = this.#options;
+    if (target.serviceId === "" || local.services.has(target.serviceId)) return this.#stopElsewhere(id);
+    if (!elsewhere || this.#elsewhere.has(id) || !this.#localAliases.has(id)) return;
+    const stop = new AbortController();
+    this.#elsewhere.set(id, { stop, checks: null });
+    const show = (checks: readonly HealthCheck[] | null): void => {
+      if (stop.signal.aborted) return;
+      this.#elsewhere.set(id, { stop, checks });
+      this.#evaluateAlias(id, target);
+    };
+    elsewhere.follow(target.serviceId, () => elsewhere.tokenOf(id), stop.signal, show);
+  }
+
+  #stopElsewhere(id: string): void {
+    this.#elsewhere.get(id)?.stop.abort();
+    this.#elsewhere.delete(id);
+  }
+
   #evaluateAlias(id: string, target: AliasTarget): void {
+    this.#lookElsewhere(id, target);
     const { aliasRights = () => ALL_RIGHTS } = this.#options;
     const rights = aliasRights(id);
     if (!(rights instanceof Promise)) return this.#showAlias(id, target, rights);
@@ -348,10 +383,12 @@ export class CheckRunner {
   /** As in Consul, a local alias needs no permission to mirror a check's status. Quoting its text needs permission. */
   #showAlias(id: string, target: AliasTarget, rights: Rights | null): void {
     const { local } = this.#options;
-    const checks = this.#aliased(target).map((check) =>
+    const found = this.#elsewhere.get(id)?.checks ?? null;
+    const checks = [...(found ?? []), ...this.#aliased(target)].map((check) =>
       rights?.meets({ ...checkOwner(check), access: "read" }) === true ? check : { ...check, ...HIDDEN },
     );
-    this.#host.dispatch({ type: "alias-target", id, checks, serviceExists: local.services.has(target.serviceId) });
+    const serviceExists = found !== null || local.services.has(target.serviceId);
+    this.#host.dispatch({ type: "alias-target", id, checks, serviceExists });
   }
 
   /** Watches the target node's checks in the catalog until `signal` aborts. The target may be this node. */

@@ -17,8 +17,8 @@ import type { Logs } from "../telemetry/logger.ts";
 import type { AgentTokens, TokenKind } from "../agent-tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
-import { CheckRunner, type CheckRunnerOptions } from "./check-runner.ts";
-import { aliasQuery, aliasRights, catalogClient } from "./catalog-access.ts";
+import { CheckRunner, type CheckRunnerOptions, type FollowElsewhere } from "./check-runner.ts";
+import { aliasQuery, aliasRights, aliasToken, catalogClient } from "./catalog-access.ts";
 import { ConfigOverrides, type Configured } from "./config-overrides.ts";
 import { LentTokens } from "./lent-tokens.ts";
 import { addedBytes, countsOf, type LocalSize } from "./local-size.ts";
@@ -78,6 +78,10 @@ export class LocalAgent {
   amend: ((record: LocalService) => Promise<AmendedService> | null) | null = null;
   /** A feature may set this, to send a check's next run to another address. */
   detour: CheckRunnerOptions["detour"] | null = null;
+  /** A feature may set this before the start, to find the target of an alias that the agent does not have. */
+  followElsewhere: FollowElsewhere | null = null;
+  /** Each is called once a registration from the API is durable. */
+  readonly afterRegister: Set<(definition: ServiceDefinition) => void> = new Set();
   /** Each is called after every sync with the catalog. */
   readonly afterSync: Set<() => void> = new Set();
   readonly tokens: LentTokens;
@@ -202,6 +206,10 @@ export class LocalAgent {
       hasRoomForOutputs: () => this.#options.server?.memory?.hasRoomForOutputs !== false,
       aliases: aliasQuery(route, tokens, this.#state),
       aliasRights: (id) => aliasRights(gate, tokens, this.#state, id),
+      elsewhere: this.followElsewhere && {
+        follow: this.followElsewhere,
+        tokenOf: (id) => aliasToken(tokens, this.#state, id),
+      },
       ...(persistence === null
         ? {}
         : { renewed: (id, status, output, ttlMs) => persistence.renewed(id, status, output, ttlMs) }),
@@ -323,7 +331,7 @@ export class LocalAgent {
       this.#allow(registrations.flatMap(({ checks }) => checks));
       this.#options.server?.memory?.admitBytes(addedBytes(this.#state, registrations, []));
       for (const registration of registrations) this.#state.addService(registration);
-    });
+    }).then(() => this.afterRegister.forEach((listener) => listener(definition)));
   }
 
   /** Returns a registration for each service, followed by one for its sidecar, if any. */

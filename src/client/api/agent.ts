@@ -32,14 +32,18 @@ export interface AgentArea {
   updateCheck(id: string, status: CheckStatus, output?: string, options?: RequestOptions): Promise<void>;
 }
 
-/** Creates the agent methods. */
-export function agentArea(transport: Transport): AgentArea {
+/**
+ * Creates the agent methods.
+ * @param urls the IDs that were registered as URLs. An agent must not call them unknown without asking the servers.
+ */
+export function agentArea(transport: Transport, urls?: Set<string>): AgentArea {
   const put = (
     path: string,
     options?: RequestOptions,
     query?: Record<string, string | boolean | undefined>,
     body?: object,
   ): Promise<void> => transport.write("PUT", `agent/${path}`, options, query, body);
+  const ifUrl = (id: string) => ({ "prefer-servers": urls?.has(id) || undefined });
   return {
     self: (options) => transport.read("agent/self", options),
     services: (options) => transport.read("agent/services", options),
@@ -47,9 +51,10 @@ export function agentArea(transport: Transport): AgentArea {
     checks: (options) => transport.read("agent/checks", options),
     registerService: (service, { replaceExistingChecks, ...options } = {}) =>
       put("service/register", options, { "replace-existing-checks": replaceExistingChecks && "true" }, service),
-    deregisterService: (id, options) => put(`service/deregister/${segment(id)}`, options),
+    deregisterService: (id, options) =>
+      put(`service/deregister/${segment(id)}`, options, ifUrl(id)).then(() => void urls?.delete(id)),
     serviceMaintenance: (id, enable, reason, options) =>
-      put(`service/maintenance/${segment(id)}`, options, { enable: String(enable), reason }),
+      put(`service/maintenance/${segment(id)}`, options, { enable: String(enable), reason, ...ifUrl(id) }),
     registerCheck: (check, options) => put("check/register", options, {}, check),
     deregisterCheck: (id, options) => put(`check/deregister/${segment(id)}`, options),
     updateCheck: (id, status, output = "", options) =>

@@ -10,6 +10,7 @@ import { malformedCall } from "../../rpc/errors.ts";
 import { checkCommand } from "../../state/commands/form.ts";
 import type { UrlDeclined, UrlRegistration } from "../../state/commands/url.ts";
 import { fold } from "../../state/row-key.ts";
+import { nodeChecksTopic } from "../../state/tables/checks.ts";
 import { urlChecks, type UrlSpec } from "../../state/tables/url-checks.ts";
 import { nodeTopic } from "../../state/topic.ts";
 import { refused } from "../../types/error.ts";
@@ -98,7 +99,7 @@ export const urlLookup: QueryEndpoint<{ ids: readonly string[]; mustSee: boolean
       const via = checks.map(({ CheckID }) => state.urlCheck(CheckID)?.Via).find((each) => each !== undefined) ?? "";
       return [{ service, via, checks }];
     });
-    return state.alsoOn({ value, index: 1, topics: [] }, [nodeTopic(URL_NODE)]);
+    return state.alsoOn({ value, index: 1, topics: [] }, [nodeTopic(URL_NODE), nodeChecksTopic(URL_NODE)]);
   },
   key: () => null,
 };

@@ -9,11 +9,13 @@ import { instanceHealthReply } from "../../http/routes/agent-services.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { OperationalError } from "../../types/error.ts";
 import { URL_NODE } from "../../types/url-node.ts";
+import { followUrl } from "./aliases.ts";
 import { UrlChecker } from "./checker.ts";
-import { urlLookup, urlRegister } from "./endpoints.ts";
-import { deregister, lookUp, QUICK_MS, readService, setMaintenance } from "./held-urls.ts";
+import { type HeldUrl, urlLookup, urlRegister } from "./endpoints.ts";
+import { deregister, isDenied, lookUp, lookUpIfLikely, readService, setMaintenance } from "./held-urls.ts";
 import { dropOldCopies } from "./old-copies.ts";
-import { registerUrl } from "./register.ts";
+import { registerUrl, returning } from "./register.ts";
+import { registered, replaceUrls } from "./replacements.ts";
 
 /** Syncs can follow each other closely, and a server that sleeps pays for each question. */
 const COMPARE_MS = 30_000;
@@ -85,8 +87,17 @@ function onAgent(agent: Agent): FeaturePart {
   agent.local.afterSync.add(() => {
     if (agent.timers.now < compareAt) return;
     compareAt = agent.timers.now + (agent.sleeps(agent.datacenter) ? COMPARE_ASLEEP_MS : COMPARE_MS);
-    dropOldCopies(agent).catch((error: unknown) => agent.log.warn("failed to compare the agent's URLs", { error }));
+    replaceUrls(agent)
+      .then(() => dropOldCopies(agent))
+      .catch((error: unknown) => agent.log.warn("failed to compare the agent's URLs", { error }));
   });
+  agent.local.afterRegister.add(({ id, token }) => {
+    if (returning.get(agent)?.has(id) !== true) registered(agent, id, token);
+  });
+  agent.local.followElsewhere = followUrl(agent);
+  /** A URL that the token may not read is unknown to it. */
+  const readable = (c: Context): Promise<HeldUrl | null> =>
+    lookUpIfLikely(agent, c, c.tail).catch((error: unknown) => (isDenied(error) ? null : Promise.reject(error)));
   const isUnknown = ({ tail }: Context): boolean => tail !== "" && !agent.local.state.services.has(tail);
   return {
     wrap({ method, path, handle }) {
@@ -100,8 +111,8 @@ function onAgent(agent: Agent): FeaturePart {
           return (c) => (c.query.has("prefer-servers") ? registerUrl(agent, c, true) : handle(c));
         case "PUT /v1/agent/service/deregister/*":
           return orHeld(isUnknown, async (c) => {
-            if ((await lookUp(agent, c, c.tail)) === null) return null;
-            await deregister(agent, c, c.tail);
+            if ((await lookUpIfLikely(agent, c, c.tail)) === null) return null;
+            await deregister(agent, c.originIn(""), c.tail);
             return emptyReply();
           });
         case "PUT /v1/agent/service/maintenance/*":
@@ -110,18 +121,18 @@ function onAgent(agent: Agent): FeaturePart {
               (c.datacenter || agent.datacenter) === agent.datacenter &&
               (c.query.has("node") ? c.query.get("node") === URL_NODE : isUnknown(c)),
             async (c) => {
-              const held = await lookUp(agent, c, c.tail);
+              const held = await (c.query.has("node") ? lookUp : lookUpIfLikely)(agent, c, c.tail);
               return held && setMaintenance(agent, c, held);
             },
           );
         case "GET /v1/agent/service/*":
           return orHeld(isUnknown, async (c) => {
-            const held = await lookUp(agent, c, c.tail, QUICK_MS).catch(() => null);
+            const held = await readable(c);
             return held && readService(agent, c, held);
           });
         case "GET /v1/agent/health/service/id/*":
           return orHeld(isUnknown, async (c) => {
-            const held = await lookUp(agent, c, c.tail, QUICK_MS).catch(() => null);
+            const held = await readable(c);
             return held && instanceHealthReply(c, healthOf(held.service, held.checks, agent.datacenter));
           });
         default:

@@ -5,6 +5,8 @@ import { askedBy, newRequest } from "../../rpc/request.ts";
 import { isSameUrl } from "../../state/commands/url.ts";
 import { urlLookup } from "./endpoints.ts";
 import { isOfThisMachine, returning } from "./register.ts";
+import { isReplacing } from "./replacements.ts";
+import { note } from "./seen-urls.ts";
 
 /** Compares the agent's URLs with the datacenter's. It asks nothing if the agent has none. */
 export async function dropOldCopies(agent: Agent): Promise<void> {
@@ -12,7 +14,7 @@ export async function dropOldCopies(agent: Agent): Promise<void> {
   const { state } = local;
   const isUrl = (record: LocalService): boolean => {
     const { service, source } = record;
-    if (source !== "remote" || service.Meta?.["scheme"] === undefined) return false;
+    if (source !== "remote" || service.Meta?.["scheme"] === undefined || isReplacing(agent, service.ID)) return false;
     const checks = state.checksOf(service.ID);
     const isPlain = checks.length > 0 && checks.every(({ spec }) => spec !== null && !isOfThisMachine(agent, spec));
     return isPlain && state.services.get(service.ID) === record && returning.get(agent)?.has(service.ID) !== true;
@@ -35,6 +37,7 @@ export async function dropOldCopies(agent: Agent): Promise<void> {
         checks.some(({ Status }) => Status === "critical") &&
         state.checksOf(service.ID).every(({ check }) => check.Status !== "critical");
       if (isOnlyWay) continue;
+      note(agent, service.ID, true);
       state.removeService(service.ID);
       log.info("Service removed: the datacenter's servers check its URL now", { service: service.ID });
     }

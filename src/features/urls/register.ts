@@ -21,7 +21,9 @@ import { URL_NODE } from "../../types/url-node.ts";
 import { raw } from "../../util/decode-json.ts";
 import { isLoopback } from "../../util/ip-address.ts";
 import { type Declined, type HeldUrl, urlRegister } from "./endpoints.ts";
-import { deregister, hasNoUrls, lookUp, QUICK_MS } from "./held-urls.ts";
+import { deregister, hasNoUrls, isDenied, lookUp, QUICK_MS, viaOf } from "./held-urls.ts";
+import { stopReplacing } from "./replacements.ts";
+import { note } from "./seen-urls.ts";
 
 /** Why a URL stays with its agent. */
 const REASONS: Record<Declined | "rights" | "local", string> = {
@@ -71,7 +73,7 @@ function registrationOf(agent: Agent, definition: ServiceDefinition, takesOver: 
   const { config, local, platform } = agent;
   const given = serviceRegistration({ ...definition, locality: definition.locality ?? config.locality }, "remote");
   const service = completeService(given.service, URL_NODE);
-  const bare = { service, checks: [], via: config.server ? "" : config.nodeName, takesOver };
+  const bare = { service, checks: [], via: viaOf(agent), takesOver };
   if (definition.kind !== "" || definition.connect?.sidecarService || definition.address === "") return bare;
   // What the agent has under this ID must fit into the new record, which has no place for its maintenance or sidecar.
   const old = local.state.services.get(service.ID);
@@ -95,10 +97,14 @@ function registrationOf(agent: Agent, definition: ServiceDefinition, takesOver: 
 async function offer(agent: Agent, c: Context, url: UrlRegistration): Promise<true | Reason> {
   try {
     await c.act(authorize, [toWrite("node", URL_NODE)]);
-    return await agent.route.command(newRequest(urlRegister, url, c.originIn("")));
+    await stopReplacing(agent, url.service.ID);
+    const outcome = await agent.route.command(newRequest(urlRegister, url, c.originIn("")));
+    if (outcome === true) note(agent, url.service.ID, true);
+    return outcome;
   } catch (error) {
-    if (error instanceof OperationalError && error.code === "permission-denied") return "rights";
+    if (isDenied(error)) return "rights";
     if (hasNoUrls(error)) return "unable";
+    if (error instanceof OperationalError && error.code === "outcome-unknown") note(agent, url.service.ID, true);
     throw error;
   }
 }
@@ -128,7 +134,7 @@ async function keepHere(agent: Agent, c: Context, definition: ServiceDefinition,
     await c.act(localServiceRegister, { definition: { ...definition, checks }, replaceChecks });
     const maintenance = held.checks.find(({ CheckID }) => CheckID === serviceMaintenanceId(id));
     if (maintenance) await c.act(localMaintenance, { id, enable: true, reason: maintenance.Notes });
-    await deregister(agent, c, id);
+    await deregister(agent, c.originIn(""), id);
   } finally {
     ids.delete(id);
   }

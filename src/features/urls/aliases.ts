@@ -1,0 +1,31 @@
+// An alias check follows a URL of the datacenter, if its agent has no service with that ID.
+import type { Agent } from "../../agent/agent.ts";
+import type { FollowElsewhere } from "../../agent/local/check-runner.ts";
+import { follow } from "../../rpc/follow-query.ts";
+import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
+import { backoffMs } from "../../util/backoff.ts";
+import { urlLookup } from "./endpoints.ts";
+import { isDenied } from "./held-urls.ts";
+
+const WAIT_MS = 60_000;
+const RETRY_MS = 1000;
+
+/** While the servers are away, the alias keeps its status, as the URL does in the catalog. */
+export const followUrl =
+  (agent: Agent): FollowElsewhere =>
+  (id, token, signal, show) =>
+    void follow({
+      // A datacenter that sleeps has no such URLs.
+      isOver: () => signal.aborted || agent.sleeps(agent.datacenter),
+      async read(index) {
+        const read = { ...READ_NOW, index, waitMs: WAIT_MS, onGone: onAbort(signal) };
+        const args = { ids: [id], mustSee: false };
+        const answer = await agent.route.query(newRequest(urlLookup, args, askedBy(token()), read));
+        show(answer.shared.read.value[0]?.checks ?? null);
+        return answer.index;
+      },
+      async failed(error, failures) {
+        if (isDenied(error)) show(null);
+        if (!signal.aborted) await agent.timers.sleep(backoffMs(failures - 1, RETRY_MS, WAIT_MS), signal);
+      },
+    });
