@@ -3,6 +3,7 @@ import { loadCommands } from "../../src/cli/command-table.ts";
 import { cliFeatures } from "../../src/features/commands.ts";
 import { type CliCommand, program } from "../../src/cli/command.ts";
 import { connectionFlags } from "../../src/cli/agent-address-and-token.ts";
+import { commandsByTask } from "../../src/cli/help.ts";
 import type { FlagSpec } from "../../src/config/flag-parser.ts";
 import { code, codeList, joinAlike, page, plain, table } from "./markdown.ts";
 
@@ -24,7 +25,6 @@ const MIN_SHARED_FLAGS = 3;
 /** Renders the page. */
 export function commandsPage(): string {
   const commands = commandTable.filter(({ hidden }) => !hidden).sort((a, b) => (a.name < b.name ? -1 : 1));
-  const topLevel = commands.filter(({ name }) => !name.includes(" "));
   return page(
     "Commands",
     "Put options before arguments. A command without a usage line takes no arguments. Run any command with `-h` for details and examples.",
@@ -32,8 +32,14 @@ export function commandsPage(): string {
       "Only `monitor`, `kv get` and `kv export` stop early, with exit code 0. If writing to standard output fails for another " +
       "reason, such as a full disk, the command reports that when it finishes, and exits with an error.",
     table(
-      ["command", "purpose"],
-      topLevel.map((command) => [linkTo(command), plain(command.synopsis)]),
+      ["task", "command", "purpose"],
+      commandsByTask(commands).flatMap((task) =>
+        task.commands.map((command, at) => [
+          at === 0 ? `**${task.title}**` : "",
+          linkTo(command),
+          plain(command.synopsis),
+        ]),
+      ),
     ),
     "## Connection options",
     "Every command that talks to an agent accepts these.",

@@ -4,15 +4,45 @@ import { type CliCommand, program } from "./command.ts";
 import { connectionFlags } from "./agent-address-and-token.ts";
 import { atFlag } from "./moment.ts";
 
+/**
+ * The top-level commands by task, with the most used first. The features' commands stand here by name only, because
+ * one order spans them and the core's. test/cli/run.test.ts fails for a command that is missing.
+ */
+const TASKS: readonly (readonly [title: string, names: string])[] = [
+  ["Everyday work", "agent status services catalog kv lock run watch ui new"],
+  ["Setting up", "init invite secrets validate plan apply dump try completion version"],
+  ["Security", "acl login logout tls keygen keyring authority lock-out"],
+  ["History and backups", "history diff undo snapshot backup recovery-file"],
+  ["Operating a cluster", "members join leave force-leave maint reload operator event exec"],
+  ["Monitoring and troubleshooting", "doctor alerts monitor info rtt debug"],
+  ["Service mesh", "config intention connect xds"],
+  ["Migration from Consul", "migrate"],
+];
+
+/** The top-level commands of `table`, grouped by task. */
+export function commandsByTask(table: readonly CliCommand[]): { title: string; commands: CliCommand[] }[] {
+  return TASKS.map(([title, names]) => ({
+    title,
+    commands: names.split(" ").flatMap((name) => table.find((command) => command.name === name) ?? []),
+  }));
+}
+
 /** All flags a command takes. */
 export function flagsOf(command: CliCommand): readonly FlagSpec[] {
   const own = [...(command.flags ?? []), ...(command.past ? [atFlag] : [])];
   return command.http ? [...own, ...connectionFlags] : own;
 }
 
-/** The program's help, which lists the top-level commands. */
+/** The program's help, which lists the top-level commands. Only their lines are indented: scripts rely on that. */
 export function programHelp(table: readonly CliCommand[]): string {
-  return `Usage: ${program} [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n${list(table, "")}`;
+  const tasks = commandsByTask(table);
+  const width = widthOf(tasks.flatMap(({ commands }) => commands));
+  return [
+    `Usage: ${program} [--version] [--help] <command> [<args>]`,
+    `To begin, run "${program} agent -dev", and then "${program} ui" beside it.\nAdd -h to any command for its options.`,
+    "Available commands are:",
+    ...tasks.map(({ title, commands }) => `${title}:\n${lines(commands, width)}`),
+  ].join("\n\n");
 }
 
 /** The help for one command or group. */
@@ -34,10 +64,17 @@ export function helpHint({ name }: Pick<CliCommand, "name">): string {
 function list(table: readonly CliCommand[], prefix: string): string {
   const rows = table
     .filter(({ name, hidden }) => !hidden && name.startsWith(prefix) && !name.slice(prefix.length).includes(" "))
-    .map(({ name, synopsis }): [string, string] => [name.slice(prefix.length), synopsis])
-    .sort(([a], [b]) => (a < b ? -1 : 1));
-  const width = Math.max(...rows.map(([name]) => name.length));
-  return rows.map(([name, synopsis]) => `    ${name.padEnd(width)}    ${synopsis}`).join("\n");
+    .map(({ name, synopsis }) => ({ name: name.slice(prefix.length), synopsis }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  return lines(rows, widthOf(rows));
+}
+
+function widthOf(rows: readonly CliCommand[]): number {
+  return Math.max(...rows.map(({ name }) => name.length));
+}
+
+function lines(rows: readonly CliCommand[], width: number): string {
+  return rows.map(({ name, synopsis }) => `    ${name.padEnd(width)}    ${synopsis}`).join("\n");
 }
 
 function indent(text: string): string {

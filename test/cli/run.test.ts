@@ -45,6 +45,23 @@ test("-help prints the list of commands and exits with 0", async () => {
   }
 });
 
+test("-help lists every top-level command once, under a task", async () => {
+  const { out } = await run("-h");
+  const listed = Array.from(out.matchAll(/^ +(\S+) +(.+)$/gm), ([, name, synopsis]) => `${name}: ${synopsis}`);
+  const topLevel = commandTable.filter(({ name, hidden }) => !hidden && !name.includes(" "));
+  assert.deepEqual(
+    listed.sort(),
+    topLevel.map(({ name, synopsis }) => `${name}: ${synopsis}`).sort(),
+    "Give each top-level command one place in TASKS, in src/cli/help.ts",
+  );
+});
+
+test("-help begins with everyday work, and ends with the service mesh and migration", async () => {
+  const { out } = await run("-h");
+  assert.match(out, /are:\n\nEveryday work:\n {4}agent {12}Runs an agent\n {4}status /);
+  assert.deepEqual(out.match(/^\S.*:$/gm)!.slice(-2), ["Service mesh:", "Migration from Consul:"]);
+});
+
 test("--version prints the version", async () => {
   for (const line of ["-v", "-version", "--version"]) {
     const { code, out } = await run(line);
