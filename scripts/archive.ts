@@ -2,7 +2,7 @@
 // It builds in a temporary copy, so the clone stays as it is, and several builds can run at once.
 //
 //   npm run archive        writes proconsul-VERSION.tgz
-import { spawnSync } from "node:child_process";
+import { spawn, type SpawnOptions } from "node:child_process";
 import {
   cpSync,
   existsSync,
@@ -19,7 +19,7 @@ import { basename, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { buildCommit } from "./build-commit.ts";
-import { installPackages, NODE_PACKAGE } from "./setup.mjs";
+import { NODE_PACKAGE, prepareInstall } from "./setup.mjs";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 /** What the build reads or the package holds, at the top of a clone. */
@@ -28,6 +28,10 @@ const SOURCES =
 /** Hidden files may hold secrets, such as an example's `.dev.vars`. */
 const LOCAL = /^(?:node_modules$|\.)/;
 const IS_NODE = !process.versions["bun"] && !process.versions["deno"];
+/** How often a long step says that it is still running. Whole lines suit a log as well as a terminal. */
+const REMINDER_MS = 10_000;
+/** The tarballs that `lockedVersions` leads to, as measured for Linux on x86-64. */
+const DOWNLOADS = IS_NODE ? "TypeScript, esbuild and others: about 20 MB" : "Node, TypeScript and others: about 80 MB";
 /** What each step of the build makes, by the name of its script. */
 const STEP_NAMES = new Map([
   ["clean", "an empty folder"],
@@ -48,14 +52,14 @@ type Manifest = { version: string } & Partial<
 const readJson = <T = Manifest>(...path: string[]): T => JSON.parse(readFileSync(join(root, ...path), "utf8"));
 
 /** Returns the archive of the working tree. @throws Error with the output of the step that failed */
-export function buildArchive(): Uint8Array {
-  console.error("Building Proconsul's package from its sources.");
+export async function buildArchive(): Promise<Uint8Array> {
+  console.error("Building Proconsul's package from its sources. This can take a few minutes.");
   const copy = realpathSync(mkdtempSync(join(tmpdir(), "proconsul-build-")));
   try {
-    provideTools(copy);
+    await provideTools(copy);
     for (const name of readdirSync(root).filter((each) => SOURCES.test(each)))
       cpSync(join(root, name), join(copy, name), { recursive: true, filter: (path) => !LOCAL.test(basename(path)) });
-    build(copy);
+    await build(copy);
     return readFileSync(join(copy, "package.tgz"));
   } finally {
     rmSync(copy, { recursive: true, force: true, maxRetries: 3 });
@@ -63,14 +67,30 @@ export function buildArchive(): Uint8Array {
 }
 
 /** Shares the clone's packages if it has them all, and otherwise installs them. */
-function provideTools(copy: string): void {
+async function provideTools(copy: string): Promise<void> {
   const versions = lockedVersions();
   const isInClone = ([name, version]: [string, string]): boolean =>
     existsSync(join(root, "node_modules", name, "package.json")) &&
     readJson("node_modules", name, "package.json").version === version;
   if (Object.entries(versions).every(isInClone) && linkModules(copy)) return;
-  console.error("  Installing the build's tools into a temporary folder.");
-  installPackages(copy, versions);
+  console.error(`  Downloading the build's tools into a temporary folder (${DOWNLOADS}).`);
+  const failure = await run(...prepareInstall(copy, versions));
+  if (failure !== null) throw new Error(`${failure}\nCheck the network, then start again.`);
+}
+
+/** Runs a program, and shows how long it has taken so far. Returns null, or why it failed. */
+function run(program: string, args: readonly string[], options: SpawnOptions): Promise<string | null> {
+  const startMs = performance.now();
+  const remind = (): void =>
+    console.error(`      still running, ${Math.round((performance.now() - startMs) / 1000)} s`);
+  const timer = setInterval(remind, REMINDER_MS);
+  return new Promise<string | null>((resolve) => {
+    let said = "";
+    const child = spawn(program, args, { ...options, stdio: ["ignore", "ignore", "pipe"] });
+    child.once("error", (error) => resolve(error.message));
+    child.once("close", (code) => resolve(code === 0 ? null : said.trim()));
+    child.stderr?.setEncoding("utf8").on("data", (text: string) => (said += text));
+  }).finally(() => clearInterval(timer));
 }
 
 /** Returns false if the file system has no links. */
@@ -99,7 +119,7 @@ function lockedVersions(): Versions {
 }
 
 /** Runs the steps of `npm run build`, and packs the result. A machine with Bun or Deno may have no npm. */
-function build(copy: string): void {
+async function build(copy: string): Promise<void> {
   const node = IS_NODE
     ? process.execPath
     : join(copy, "node_modules", NODE_PACKAGE, "bin", process.platform === "win32" ? "node.exe" : "node");
@@ -110,20 +130,15 @@ function build(copy: string): void {
     console.error(`  ${at + 1}/${steps.length} ${STEP_NAMES.get(script) ?? step}`);
     const words = step.replace(/^tsup\b/, "node node_modules/tsup/dist/cli-default.js").split(" ");
     if (words.shift() !== "node") throw new Error(`scripts/archive.ts cannot run the build step "${step}"`);
-    const { status, error, stderr } = spawnSync(node, words, {
-      cwd: copy,
-      env,
-      encoding: "utf8",
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    if (status !== 0) throw new Error(`"${step}" failed: ${error?.message ?? stderr.trim()}`);
+    const failure = await run(node, words, { cwd: copy, env });
+    if (failure !== null) throw new Error(`"${step}" failed: ${failure}`);
   }
 }
 
 if (import.meta.main) {
   const path = join(root, `proconsul-${readJson("package.json").version}.tgz`);
   try {
-    writeFileSync(path, buildArchive());
+    writeFileSync(path, await buildArchive());
     console.log(path);
   } catch (error) {
     console.error(`Cannot build the archive: ${(error as Error).message}`);

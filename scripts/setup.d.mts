@@ -1,4 +1,5 @@
 // The types of setup.mjs.
+import type { SpawnOptions } from "node:child_process";
 
 /** Installs the packages that a fresh clone lacks. If that fails, it prints why and exits with 1. */
 export function setUp(): void;
@@ -6,5 +7,5 @@ export function setUp(): void;
 /** The package that has Node's executable for this system. */
 export const NODE_PACKAGE: string;
 
-/** Installs these versions into an empty folder, with this runtime's installer. @throws Error with its output */
-export function installPackages(folder: string, dependencies: Record<string, string>): void;
+/** Makes an empty folder ask for these versions. Returns the arguments of `spawn` for this runtime's installer. */
+export function prepareInstall(cwd: string, dependencies: Record<string, string>): [string, string[], SpawnOptions];

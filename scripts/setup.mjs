@@ -87,29 +87,29 @@ function install(folder, dependencies) {
 }
 
 /** Installs these versions into an empty folder, with this runtime's installer. @throws Error with its output */
-export function installPackages(folder, dependencies) {
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ private: true, dependencies }));
-  if (existsSync(join(root, ".npmrc"))) writeFileSync(join(folder, ".npmrc"), readFileSync(join(root, ".npmrc")));
-  const { status, error, stderr } = runInstaller({
-    cwd: folder,
-    encoding: "utf8",
-    stdio: ["ignore", "ignore", "pipe"],
-  });
+function installPackages(folder, dependencies) {
+  const { status, error, stderr } = runInstaller(...prepareInstall(folder, dependencies));
   if (status !== 0) throw new Error(`${error?.message ?? stderr.trim()}\nCheck the network, then start again.`);
 }
 
-function runInstaller(options) {
+function runInstaller(program, args, options) {
+  if (!process.versions.deno)
+    return spawnSync(program, args, { ...options, encoding: "utf8", stdio: ["ignore", "ignore", "pipe"] });
+  // Deno's spawnSync hides a missing permission.
+  const { code, stderr } = new globalThis.Deno.Command(program, { args, cwd: options.cwd }).outputSync();
+  return { status: code, stderr: new TextDecoder().decode(stderr) };
+}
+
+/** Makes an empty folder ask for these versions. Returns the arguments of `spawn` for this runtime's installer. */
+export function prepareInstall(cwd, dependencies) {
+  writeFileSync(join(cwd, "package.json"), JSON.stringify({ private: true, dependencies }));
+  if (existsSync(join(root, ".npmrc"))) writeFileSync(join(cwd, ".npmrc"), readFileSync(join(root, ".npmrc")));
   // As `node` in a script, Bun would take `install` for a file.
-  if (process.versions.bun) return spawnSync(process.execPath, ["install"], { ...options, argv0: "bun" });
-  if (process.versions.deno) {
-    // Deno's spawnSync hides a missing permission.
-    const command = new globalThis.Deno.Command(process.execPath, { args: ["install", "--no-lock"], cwd: options.cwd });
-    const { code, stderr } = command.outputSync();
-    return { status: code, stderr: new TextDecoder().decode(stderr) };
-  }
+  if (process.versions.bun) return [process.execPath, ["install"], { cwd, argv0: "bun" }];
+  if (process.versions.deno) return [process.execPath, ["install", "--no-lock"], { cwd }];
   const flags = "--prefix=. --global=false --ignore-scripts --prefer-offline --no-audit --no-fund --loglevel=error";
   // An old Node only installs these packages. A newer one runs them.
-  return spawnSync(`npm install ${flags} --engine-strict=false`, { ...options, shell: true });
+  return [`npm install ${flags} --engine-strict=false`, [], { cwd, shell: true }];
 }
 
 function replaceModules(folder) {

@@ -52,6 +52,21 @@ test("`new worker` names the Worker after its folder, which may be a fresh repos
   assert.equal(dependencyOf("My Edge_DC!"), URL_OF_GIT);
 });
 
+test("`new worker` announces the packing before it begins, and says what `npm install` downloads", async () => {
+  let out = "";
+  let err = "";
+  let before = "";
+  await runCli({
+    ...io,
+    args: ["new", "worker", at("announced")],
+    stdout: (text) => void (out += String(text)),
+    stderr: (text) => void (err += text),
+    ownPackage: () => ((before = err), Promise.resolve({ url: URL_OF_GIT })),
+  });
+  assert.match(before, /^Packing /);
+  assert.match(out, /"npm install" downloads about \d+ MB .*Wrangler and workerd/);
+});
+
 test("`new worker` writes settings that its own scripts plan and apply", async () => {
   await newWorker([at("settings")]);
   const { scripts } = JSON.parse(read("settings/package.json"));

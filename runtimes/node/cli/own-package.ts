@@ -24,8 +24,10 @@ export async function ownPackage(file: string = fileURLToPath(import.meta.url)):
   // A clone has the sources, and so has a package that Bun has installed from git.
   const script = join(root, "scripts/archive.ts");
   if (existsSync(script)) {
-    const { buildArchive } = (await importUnbundled(pathToFileURL(script).href)) as { buildArchive: () => Uint8Array };
-    return { archive: buildArchive() };
+    const { buildArchive } = (await importUnbundled(pathToFileURL(script).href)) as {
+      buildArchive: () => Promise<Uint8Array>;
+    };
+    return { archive: await buildArchive() };
   }
   if (!existsSync(join(root, "dist/cloudflare.js"))) return null;
   const names = readdirSync(root).filter((name) => !NOT_PACKED.test(name));

@@ -89,6 +89,24 @@ test("the build for `new worker` announces each step before it runs", async () =
   assert.match(err, /^Building .*\n {2}1\/3 the web UI\n {2}2\/3 node scripts\/missing.ts\nCannot build/);
 });
 
+test("the build for `new worker` says what it downloads, and that a long step is still running", async () => {
+  const clone = join(folder.path, "slow");
+  for (const name of ["archive.ts", "build-commit.ts", "setup.mjs"])
+    cpSync(join(root, "scripts", name), join(clone, "scripts", name));
+  writeFileSync(join(clone, "package.json"), JSON.stringify({ type: "module", dependencies: { tool: "1" } }));
+  writeFileSync(join(clone, "package-lock.json"), '{ "packages": { "node_modules/tool": { "version": "1.0.0" } } }');
+  // The installer fails as soon as the reminder has been printed.
+  const log = join(clone, "log");
+  const installer = `#!/bin/sh\nuntil grep -q still '${log}'; do sleep 0.1; done; echo offline >&2; exit 1\n`;
+  writeFileSync(join(clone, "npm"), installer, { mode: 0o755 });
+  const words = ["sh", "-c", 'exec "$0" scripts/archive.ts 2>log', process.execPath];
+  assert.equal((await runProgram(words, clone, { PATH: `${clone}:${process.env.PATH}` })).code, 1);
+  assert.match(
+    readFileSync(log, "utf8"),
+    /\n {2}Downloading .* about \d+ MB\)\.\n(?: +still running, \d+ s\n)+Cannot build the archive: offline\nCheck the network/,
+  );
+});
+
 test("the package and the image's build context leave out what `secrets create` writes, in any folder", async () => {
   const clone = join(folder.path, "with-secrets");
   for (const name of ["package.json", "docs/containers.md"]) cpSync(join(root, name), join(clone, name));

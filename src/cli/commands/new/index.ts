@@ -7,6 +7,9 @@ import { hint } from "../../shell-hints.ts";
 /** The names that Cloudflare allows for a Worker with a workers.dev address. */
 const WORKER_NAME = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/;
 const USE_PACKAGE = "Name a git URL or a tarball of Proconsul with -package.";
+/** Measured with Wrangler 4 for Linux on x86-64: the tarballs in an empty npm cache, and node_modules. */
+const INSTALL_NOTE = `"npm install" downloads about 75 MB (240 MB on disk), mostly Wrangler and workerd,
+Cloudflare's runtime. It may print nothing for a few minutes.`;
 
 const newWorker: CliCommand = {
   name: "new worker",
@@ -17,7 +20,8 @@ const newWorker: CliCommand = {
 DIR/infra, for "proconsul apply".
 
 The project gets a copy of the package that runs this command, in DIR/vendor.
-In a clone, that is built first, which may download the build's tools.
+In a clone, that is built first, which may download the build's tools: about
+20 MB, or 80 MB on Bun and Deno.
 
     proconsul new worker my-datacenter`,
   flags: [
@@ -54,7 +58,7 @@ In a clone, that is built first, which may download the build's tools.
     }
     const place = /^[\w./][\w./-]*$/.test(dir) ? dir : `-- '${dir.replaceAll("'", "'\\''")}'`;
     call.print(
-      `Wrote the Worker "${name}". Next:\n\n${hint(io.env, `cd ${place}`)}\n  npm install\n  npx wrangler dev`,
+      `Wrote the Worker "${name}". Next:\n\n${hint(io.env, `cd ${place}`)}\n  npm install\n  npx wrangler dev\n\n${INSTALL_NOTE}`,
     );
     return 0;
   },
@@ -91,6 +95,7 @@ async function sourceOf(call: Invocation): Promise<PackageSource> {
     if (!/\.(?:tgz|tar\.gz)$/.test(given)) throw new UsageError(`Proconsul is not on the npm registry. ${USE_PACKAGE}`);
     return { archive: await call.readFile(given.replace(/^file:/, ""), "the archive") };
   }
+  call.warn("Packing a copy of Proconsul for the project.");
   const source = await call.io.ownPackage?.().catch((error: Error) => {
     throw new CliError(`Cannot pack Proconsul for the project: ${error.message}\n${USE_PACKAGE}`, { cause: error });
   });
