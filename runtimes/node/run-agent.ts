@@ -22,7 +22,7 @@ import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { type SecuredStart, securedStart, takeCredentials } from "./config/invited-start.ts";
 import { LateCluster, mayStartAfresh } from "./late-cluster.ts";
-import { print } from "./telemetry/log-output.ts";
+import { print, printError, takeOverOutput } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
 import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "./workarounds.ts";
 
@@ -41,6 +41,8 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   const given = backupStore === undefined ? withLocalConfig(parsed, process.env) : parsed;
   const dataDir = backupStore === undefined ? imageDataDir(given, process.env, readConfig) : null;
   if (dataDir !== null) return runAgent([`-data-dir=${dataDir}`, ...args], runtime);
+  // `backup open` is a command with output of its own.
+  if (backupStore === undefined) takeOverOutput();
   const configured = await configure(given, backupStore !== undefined);
   if (configured === null) return 1;
   const { flags, sources, ...read } = configured;
@@ -99,7 +101,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     return exitCode;
   } catch (error) {
     const why = error instanceof OperationalError ? error.message : (blameRuntime(error) ?? (error as Error).stack);
-    console.error(`==> Error starting agent: ${why ?? error}`);
+    printError(`==> Error starting agent: ${why ?? error}`);
     return 1;
   } finally {
     stopHandling?.();
@@ -117,8 +119,8 @@ async function configure(
   const read = (start: SecuredStart) => {
     const result = readConfig(start.flags, start.sources);
     if (!("errors" in result)) return { ...start, ...result };
-    for (const error of result.errors) console.error(`==> ${error}`);
-    for (const line of refusalAdvice(result, flags, interfaceAddresses(), variable)) console.error(`    ${line}`);
+    for (const error of result.errors) printError(`==> ${error}`);
+    for (const line of refusalAdvice(result, flags, interfaceAddresses(), variable)) printError(`    ${line}`);
     return null;
   };
   // The secret is not read yet, but it already allows `bootstrap_expect` beside the files of `init`.
@@ -132,7 +134,7 @@ async function configure(
     const start = await securedStart(first.config, first.flags, credentials);
     return start === null ? first : read(start);
   } catch (error) {
-    console.error(`==> ${(error as Error).message}`);
+    printError(`==> ${(error as Error).message}`);
     return null;
   }
 }

@@ -264,6 +264,13 @@ export const LACKS_LATIN1_SHORTCUT: boolean = isBun;
 // The process
 
 /**
+ * `process.stdout` and `process.stderr` leave a pipe in blocking mode, so a full one stops the event loop.
+ * telemetry/pipe-output.ts changes the mode through a `net.Socket`, and changes it back for other writers.
+ * Present in Deno 2.9.6. Try unread-output.node.test.ts.
+ */
+export const STANDARD_STREAMS_BLOCK: boolean = isDeno;
+
+/**
  * The engine is not V8. Its heap has no limit, so host/heap-watch.ts compares the process with the machine, and
  * run-agent.ts gives no warning of a full heap. It has no sampling heap profiler, so profiles/profiler.ts counts
  * objects. It keeps garbage for long, so host/collect-early.ts collects sooner.

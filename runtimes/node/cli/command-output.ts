@@ -37,7 +37,7 @@ export class CommandOutput {
     void written.then(() => this.#unfinished.delete(written));
   }
 
-  /** Waits until the output so far, also an agent's log, has been taken or lost. */
+  /** Waits until the output so far has been taken or lost. An agent's log on a pipe has its own wait, at the exit. */
   async drain(): Promise<void> {
     this.write("");
     await Promise.race([Promise.all(this.#unfinished), this.closed]);
