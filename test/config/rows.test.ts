@@ -58,9 +58,9 @@ test("the config reference takes a key's text from the comment on its declaratio
      * How long the water
      * boils.
      */
-    boilTimeMs: Row<number> = duration("kettle.boil_time", { default: "90s" });
+    boilTimeMs: SettingRow<number> = duration("kettle.boil_time", { default: "90s" });
     /** Not a key. */
-    lids: Row<string[]> = computed(lids, [
+    lids: SettingRow<string[]> = computed(lids, [
       // ---- Parts
       /** A lid. */
       string("{inner,outer}_lid"),
