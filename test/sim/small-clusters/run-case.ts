@@ -89,8 +89,8 @@ class Run {
     if (fault.startsWith("returns") || machines.kindOf(victim) === "dev") this.#copies.delete(disk);
     if (fault === "stops" || fault === "leaves" || fault === "returns empty later") {
       const away = machines.events.sleep(AWAY_MS);
-      // A server that leaves must not take the quorum with it.
-      const isOwed = fault === "leaves" ? this.#holders.length > 0 : this.#hasQuorum;
+      // A server that leaves must not take the quorum with it, if another may take over.
+      const isOwed = (fault === "leaves" && this.#heirs.length > 0) || this.#hasQuorum;
       if (victim !== "c1") await this.#untilWritable("writes do not resume while it is away", isOwed);
       await away;
     } else await machines.events.sleep(between(machines.streams.of("starts"), 0, 1000));
@@ -117,6 +117,15 @@ class Run {
   /** The running servers that have the data. */
   get #holders(): SimAgent[] {
     return [...this.#machines.agents.values()].filter(({ started, disk }) => started && this.#copies.has(disk));
+  }
+
+  /** A cluster on a disk moves into the memory of no server but the one that began it. */
+  get #heirs(): SimAgent[] {
+    const isInMemory = (name: string): boolean => this.#machines.kindOf(name) === "dev";
+    return this.#holders.filter(
+      ({ name, running }) =>
+        isInMemory(this.#case.victim) || !isInMemory(name) || running!.agent.serverRole.forming.hasBootstrapped,
+    );
   }
 
   get #hasQuorum(): boolean {

@@ -28,7 +28,7 @@ export interface Day extends Layout {
   readonly fill?: (site: Site, word: string, output: string) => string;
   /** What the operator does before the commands, because no command can, or because the manual is the remedy. */
   readonly mend?: (site: Site, remedy: string) => unknown;
-  /** The checks that may still fail afterwards, because the remedy leaves the datacenter smaller. */
+  /** The checks that may still fail afterwards, because the day or its remedy has lasting effects. */
   readonly leaves?: readonly string[];
   /** Further assertions, once all is well. */
   readonly after?: (site: Site) => unknown;

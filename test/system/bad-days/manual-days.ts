@@ -103,6 +103,8 @@ export const MANUAL_DAYS: readonly Day[] = [
     },
     message: /^opened \S+: .*s3/,
     doctor: ["s3", /CRITICAL disk: .* of its space/],
+    // The small disk had no room for the older versions of that key.
+    leaves: ["history"],
     mend: (site) => site.type(site.at("s3"), `rm -r ${site.at("s3").dataDir}/logs`),
   },
   {

@@ -124,13 +124,13 @@ const history: Row = {
   title: "a new server fetches the history, on 256 kbit/s at 600 ms",
   setups: NODE_AND_BUN,
   async play(scene) {
-    // The history has each value twice: as written, and as deleted.
+    // The history has each value once, as deleted.
     const bytes = 1_500_000;
     const server = await startFirst(scene, SHORT_LOG);
     await put(server, "old", "1");
     const index = (await ask(server, "GET", "kv/old")).headers.get("x-consul-index");
     await put(server, "old", "2");
-    await fill(server, bytes / 2);
+    await fill(server, bytes);
     await ask(server, "DELETE", "kv/fill/?recurse");
     const deletedAt = await raftFigure(server, "last_log_index");
     await eventually("the log is cut", async () => {
