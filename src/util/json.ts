@@ -52,9 +52,9 @@ export function parseJsonBody(text: string): unknown {
   return parse(text, true);
 }
 
-/** Like `parseJsonBody`, in steps of `size` values. */
-export const parseJsonBodyInSteps = (text: string, size: number): Work<unknown> =>
-  new JsonParser(text, true).whole(size);
+/** Like `parseJsonBody`, in steps of `size` values. Only our own JSON may pass a larger `depthMax`. */
+export const parseJsonBodyInSteps = (text: string, size: number, depthMax: number = DEPTH_MAX): Work<unknown> =>
+  new JsonParser(text, true, depthMax).whole(size);
 
 function parse(text: string, stream: boolean): unknown {
   if (!mayBeDeep(text) && !/\d{16}/.test(text) && !hugeExponent.test(text) && !surrogateEscape.test(text)) {
@@ -64,7 +64,7 @@ function parse(text: string, stream: boolean): unknown {
       // Fall through to our parser for Go's error message.
     }
   }
-  return finish(new JsonParser(text, stream).whole(Infinity));
+  return finish(new JsonParser(text, stream, DEPTH_MAX).whole(Infinity));
 }
 
 /** True if nesting exceeds DEPTH_MAX. A cheap count of opening brackets rules out most input first. */
@@ -111,14 +111,16 @@ interface Open {
 class JsonParser {
   readonly #text: string;
   readonly #stream: boolean;
+  readonly #depthMax: number;
   #at = 0;
   /** The lists and objects that have begun and not ended. */
   readonly #open: Open[] = [];
   #result: unknown;
 
-  constructor(text: string, stream: boolean) {
+  constructor(text: string, stream: boolean, depthMax: number) {
     this.#text = text;
     this.#stream = stream;
+    this.#depthMax = depthMax;
   }
 
   *whole(stepSize: number): Work<unknown> {
@@ -137,7 +139,7 @@ class JsonParser {
         if (this.#add(this.#scalar(char))) return true;
         continue;
       }
-      if (this.#open.length === DEPTH_MAX) throw new JsonError("exceeded max depth", false);
+      if (this.#open.length === this.#depthMax) throw new JsonError("exceeded max depth", false);
       this.#at += 1;
       const isList = char === "[";
       const value = isList ? [] : {};

@@ -95,7 +95,8 @@ async function showClient(c: Context): Promise<Reply> {
   });
   if (client.Sent.reduce((chars, { Body }) => chars + Body.length, 0) <= AT_ONCE_CHARS)
     return c.reply(shown((json) => JSON.parse(json)));
-  const lazy = shown((json) => () => parseJsonBodyInSteps(json, STEP_VALUES));
+  // The rules for many permissions nest deeper than a request may.
+  const lazy = shown((json) => () => parseJsonBodyInSteps(json, STEP_VALUES, Infinity));
   return inParts(c, lazy, []);
 }
 
