@@ -11,6 +11,11 @@ const BYTES_MIN = 2 * 1024;
 const BYTES_FIRST = 4 * 1024;
 /** Up to this size, a new window that causes next to no delay grows as fast as it may, to catch up with TCP's. */
 const BYTES_SMALL = 16 * 1024;
+/**
+ * A message that leaves whole shows the distance, but not the rate, so a window stays this small until bytes have had
+ * to wait for it. A leader's first bursts to two followers then fit a queue of a second at 256 kbit/s.
+ */
+const BYTES_UNTRIED = 10 * 1024;
 const BYTES_MAX = 16 * 1024 * 1024;
 /**
  * A window has at least this many pieces, so that the echoes come while it is still in flight. A piece leaves in one
@@ -147,7 +152,8 @@ export class SendWindow {
     const gain = Math.max(least, Math.min(GROWTH_MAX, this.#aimMs / roundTripMs - 1));
     // The round trip speaks only for what was in flight then, so a window that is not used does not grow.
     const provenBytes = Math.max(this.#bytes, flightBytes * (1 + gain));
-    this.#bytes = Math.max(BYTES_MIN, Math.min(BYTES_MAX, provenBytes, this.#bytes + bytes * gain));
+    const bytesMax = isGapless || this.#bytes > BYTES_UNTRIED ? BYTES_MAX : BYTES_UNTRIED;
+    this.#bytes = Math.max(BYTES_MIN, Math.min(bytesMax, provenBytes, this.#bytes + bytes * gain));
   }
 
   /** A shorter round trip shows a fast link to a busy process. On a far link, a low aim would slow the growth. */

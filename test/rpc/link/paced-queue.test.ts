@@ -149,3 +149,13 @@ test("after a loss on a very thin link, the window shrinks although its echoes c
   window.echoed((nowMs += 250), window.lastMark);
   assert.ok(fill() < before, `${sentMs.length} pieces after ${before}`);
 });
+
+test("a message that left whole does not open the window wider than two followers' share of a thin queue", () => {
+  const queue = new PacedQueue<null>(true);
+  queue.add(null, 6000);
+  queue.echoed(1, queue.next(0)!.mark!);
+  queue.add(null, 400_000);
+  let burst = 0;
+  for (let piece = queue.next(5000); piece !== null; piece = queue.next(5000)) burst += piece.to - piece.from;
+  assert.ok(burst > 8000 && burst < 13_000, `${burst}`);
+});
