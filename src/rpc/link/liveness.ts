@@ -15,6 +15,8 @@ export interface CallTerms {
   readonly isOpenEnded?: boolean;
   /** The peer's work is a transfer of any size, which ends if it stalls. So only the peer's silence ends the call. */
   readonly isUnlimited?: boolean;
+  /** The caller repeats it without harm, so it need not wait long on a connection that may have died. */
+  readonly isRepeatable?: boolean;
   /** The caller gives up after this time, whatever the link says. Only an operator's setting should decide that. */
   readonly limitMs?: number;
   /** Gives the call up, so that what is left of it does not take up the link. It then fails as after a timeout. */
@@ -29,6 +31,7 @@ export interface CallTerms {
 const OPEN_ENDED_MS = 300_000;
 /** How long other connections vouch for a silent web request. Its own may have died unnoticed. */
 const VOUCHED_MS = 60_000;
+const REPEATABLE_VOUCHED_MS = 10_000;
 /** A peer from which nothing at all arrives gets the time for this much, or for the largest single call. */
 const UNHEARD_BYTES = 1024 * 1024;
 /** Smaller calls delay nothing on any usable link. */
@@ -119,13 +122,14 @@ export class TrackedCall implements CallTracker {
   /** When the peer will have been silent for too long. */
   #idleDeadline(now: number, silenceMs: number): number {
     const { quietMs, isConfirmed } = this.#carrier!;
-    const { workMs, isUnlimited, isOpenEnded = isUnlimited } = this.#terms;
+    const { workMs, isUnlimited, isRepeatable, isOpenEnded = isUnlimited } = this.#terms;
     const { link } = this;
     const ownHeardMs = Math.max(now - quietMs, this.#carriedMs);
     if (isConfirmed) return ownHeardMs + silenceMs;
     // A web request has no heartbeats, so the streams beside it show that its peer lives.
     const anyHeardMs = Math.max(ownHeardMs, link.heardMs);
-    const vouchedMs = isOpenEnded !== true || link.isGateway ? 0 : isUnlimited ? Infinity : VOUCHED_MS;
+    const usualMs = isRepeatable ? REPEATABLE_VOUCHED_MS : VOUCHED_MS;
+    const vouchedMs = isOpenEnded !== true || link.isGateway ? 0 : isUnlimited ? Infinity : usualMs;
     // However many calls wait, a peer that lives answers a ping or the first of them.
     const limitMs = link.silenceMs(workMs, Math.max(UNHEARD_BYTES, link.largestBytes));
     return Math.min(Math.min(anyHeardMs, ownHeardMs + vouchedMs) + silenceMs, anyHeardMs + limitMs);

@@ -22,7 +22,7 @@ const PART_BYTES = 1024 * 1024;
 /** How many parts may await their reply. The receiver holds them in memory until its disk has taken them. */
 const PARTS_AHEAD = 4;
 /** A lost part is resent quickly, because the quorum may depend on the receiver. Its disk may take longer. */
-const PART_CALL: CallTerms = { kind: "bulk", workMs: 2000, isOpenEnded: true };
+const PART_CALL: CallTerms = { kind: "bulk", workMs: 2000, isOpenEnded: true, isRepeatable: true };
 /** Attempts per part. The last part makes the receiver commit the whole file, which may stall it. */
 const FAILURES_MAX = 10;
 const RETRY_MS = 200;

@@ -128,6 +128,15 @@ test("the streams beside a silent web request keep it for only a minute, unless 
   }
 });
 
+test("the streams beside a silent web request keep it for only ten seconds if it can be repeated", () => {
+  const terms = { kind: "bulk", workMs: 3000, isOpenEnded: true, isRepeatable: true } as const;
+  const { run, link } = start(terms, { isConfirmed: false });
+  assert.equal(
+    run(200_000, () => (link.heard(), false)),
+    13,
+  );
+});
+
 test("a call ends when its caller gives it up, also if it was still waiting for its connection", () => {
   const controller = new AbortController();
   const terms = { kind: "bulk", workMs: 60_000, signal: controller.signal } as const;
