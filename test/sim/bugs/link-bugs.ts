@@ -89,7 +89,23 @@ export const LINK_BUGS: readonly Bug[] = [
     name: "save-uncompressed",
     what: "a saved snapshot is compressed only after it has crossed the link, as in version 0.5.0",
     slowLinks: true,
-    edits: [{ file: "src/http/routes/snapshot.ts", find: "packed: true", replace: "packed: false" }],
+    edits: [
+      {
+        file: "src/agent/serving/snapshot-downloads.ts",
+        find: "platform.gzipStreams?.compress(staged.tar()) ?? gzipChunks(staged.tar())",
+        replace: "staged.tar()",
+      },
+      {
+        file: "src/http/routes/snapshot.ts",
+        find: "import { openSnapshotFile }",
+        replace: 'import { gzipChunks } from "../../server/snapshots/gzip-chunks.ts";\nimport { openSnapshotFile }',
+      },
+      {
+        file: "src/http/routes/snapshot.ts",
+        find: "yield* snapshot.tar();",
+        replace: "yield* c.agent.platform.gzipStreams?.compress(snapshot.tar()) ?? gzipChunks(snapshot.tar());",
+      },
+    ],
   },
   {
     name: "restore-uncompressed",
