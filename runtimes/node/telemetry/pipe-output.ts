@@ -11,7 +11,7 @@ const BACKLOG_CHARS_MAX = 4_000_000;
 /** With a full backlog, a reader that has taken nothing for this long loses lines. */
 const STALLED_MS = 1000;
 /** At the exit, a reader may take nothing for this long. */
-const EXIT_PATIENCE_MS = 3000;
+const EXIT_WAIT_MS = 3000;
 const RETRY_MS = { min: 5, max: 250 };
 const NEWLINE = 10;
 
@@ -64,7 +64,7 @@ export class PipeOutput {
     const startMs = performance.now();
     const movedMs = (): number => Math.max(startMs, ...outputs.map((output) => output.#movedMs));
     for (const output of outputs) {
-      while (!output.#flush() && performance.now() - movedMs() < EXIT_PATIENCE_MS) pause();
+      while (!output.#flush() && performance.now() - movedMs() < EXIT_WAIT_MS) pause();
       // Whoever shares the pipe may go on writing to it.
       if (STANDARD_STREAMS_BLOCK) output.#setBlocking(true);
     }
