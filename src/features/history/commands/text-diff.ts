@@ -48,6 +48,7 @@ export function shortChange(before: readonly string[], after: readonly string[])
       .split(/([\s,:={}]+)/);
   const { head, middles } = splitCommonEnds(words("-"), words("+"));
   const [old = [], next = []] = middles;
+  if (old.length + next.length === 0) return `moved ${clipped(head.join(""), 40)}`;
   const part = (list: string[]): string => clipped(list.join(""), 40) || '""';
   return `${part([...head.slice(-2), ...old])} → ${part(next)}`;
 }
