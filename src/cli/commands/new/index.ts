@@ -65,7 +65,10 @@ In a clone, that is built first, which may download the build's tools: about
 };
 
 /** The `new` commands. */
-export const newCommands: readonly CliCommand[] = [{ name: "new", synopsis: "Writes a new project" }, newWorker];
+export const newCommands: readonly CliCommand[] = [
+  { name: "new", synopsis: "Writes a project for a datacenter on Cloudflare Workers" },
+  newWorker,
+];
 
 function nameFrom(dir: string): string {
   const last = dir.split(/[/\\]/).findLast((part) => part !== "") ?? "";
