@@ -47,7 +47,10 @@ function infect(file: string): void {
   /** Overwrites need no new space, as on most file systems. Neither do stdout and stderr. */
   const takesSpace = (fd: number, args: readonly unknown[]): boolean => {
     const [, , length, position] = args as [unknown, unknown, number, number];
-    return fd > 2 && !(typeof position === "number" && position + length <= fs.fstatSync(fd).size);
+    if (fd <= 2) return false;
+    // The log may end in a hole, which has no blocks yet.
+    const { size, blocks } = fs.fstatSync(fd);
+    return !(typeof position === "number" && position + length <= Math.min(size, 512 * blocks));
   };
   fs.writeSync = ((fd: number, ...args: unknown[]): number => {
     if (sickness.isFull === true && takesSpace(fd, args)) throw noSpace();
