@@ -197,7 +197,7 @@ const FAR_CLIENTS = [0, 0, 0, 0, 0, 1, 1, 2];
 /** The first is the agent's default. Longer timeouts spend less CPU time on heartbeats. */
 const ELECTION_TIMEOUTS = [500, 1000, 2000, 3000];
 /** An agent's is 10. With the shorter ones, frozen leaders are replaced more often. */
-const PATIENCES = [2, 4, 10];
+const GRACE_FACTORS = [2, 4, 10];
 /** These range from a `-dev` agent's rate to Consul's default. Most are slow, or probes would dominate the run time. */
 const GOSSIP_STRETCHES = [1, 4, 10, 10, 10, 10, 10, 10];
 const WAN_STRETCHES = [2, 5, 10, 10, 10, 10, 10, 10];
@@ -405,7 +405,7 @@ function makeSettings(random: Random): Settings {
     electionTimeoutMs: pick(random, ELECTION_TIMEOUTS),
     gossipStretch: pick(random, GOSSIP_STRETCHES),
     joining,
-    patience: pick(random, PATIENCES),
+    patience: pick(random, GRACE_FACTORS),
     hasStreams: chance(random, STREAMS_SHARE),
   };
 }

@@ -471,7 +471,7 @@ export class World implements Sim {
     const first = this.#first.datacenter;
     const rule = { Prefix: SHARED, ToPrefix: SHARED, Mode: "two-way" } as const;
     const shared = this.datacenters.flatMap((world) => (world === this ? [] : [{ ...rule, From: world.datacenter }]));
-    const copied = { From: first, Prefix: COPIED, ToPrefix: COPY, Mode: "one-way" } as const;
+    const copied = { From: first, Prefix: COPIED, ToPrefix: COPY, Mode: "one-way", Overwrite: true } as const;
     const { isReplicating = false, isCopying = isReplicating, wanStretch = 1 } = this.scenario.settings;
     return {
       datacenter,

@@ -26,6 +26,10 @@ export const FORMING_BUGS: readonly Bug[] = [
     name: "founded-without-agreement",
     what: "a server bootstraps as soon as it sees enough others",
     forming: true,
-    edits: [{ file: RULE, find: " && list(promisedIds) === same", replace: "" }],
+    edits: [
+      { file: RULE, find: " && list(promisedIds) === same", replace: "" },
+      // A server proposes no ID until it has promised, and an empty ID would stop the bootstrap.
+      { file: RULE, find: "=> proposal).sort()", replace: "=> proposal).filter(Boolean).sort()" },
+    ],
   },
 ];

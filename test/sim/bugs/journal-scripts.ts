@@ -49,14 +49,14 @@ export const hotKey: Directed = {
     const index = await put(script, a, "cold", "old");
     await put(script, a, "cold", "new");
     const written = new Map<number, string>();
-    for (let i = 0; i < 90; i += 1) {
+    for (let i = 0; i < 180; i += 1) {
       const value = String(i).padEnd(120_000);
       written.set(await put(script, a, "hot", value), value);
     }
     await script.pass(2000);
     await expectKept(script, a, index);
     let refused = 0;
-    for (const [at, value] of [...written].filter((_, i) => i % 8 === 0)) {
+    for (const [at, value] of [...written].filter((_, i) => i % 16 === 0)) {
       const reply = await readAt(script, a, "hot", at);
       if (reply?.status === 410) refused += 1;
       else if (reply?.body !== value) script.world.found("the past does not change", `hot at ${at} has another value`);
@@ -70,7 +70,9 @@ export const historyFillsDisk: Directed = {
   settings: { servers: 1 },
   async run(script) {
     const [a] = await script.settled();
-    for (let i = 0; i < 16; i += 1) await put(script, a, `large/${i}`, "x".repeat(400_000));
+    // The history stores a large value when it is replaced.
+    for (let i = 0; i < 16; i += 1)
+      for (const value of ["x".repeat(400_000), ""]) await put(script, a, `large/${i}`, value);
     await script.pass(1000);
     const { recorder } = a.server!.store;
     const used = (): number => recorder.files.chain(recorder.mark.from).reduce((sum, { bytes }) => sum + bytes, 0);
