@@ -15,7 +15,7 @@ const BYTES_SMALL = 16 * 1024;
  * A message that leaves whole shows the distance, but not the rate, so a window stays this small until bytes have had
  * to wait for it. A leader's first bursts to two followers then fit a queue of a second at 256 kbit/s.
  */
-const BYTES_UNTRIED = 10 * 1024;
+const BYTES_UNTRIED = 8 * 1024;
 const BYTES_MAX = 16 * 1024 * 1024;
 /**
  * A window has at least this many pieces, so that the echoes come while it is still in flight. A piece leaves in one
