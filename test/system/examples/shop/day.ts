@@ -87,7 +87,7 @@ export class Day {
       for (let count = 0; count < 3; count++) {
         const since = Date.now();
         await this.#traffic.outage(() =>
-          bounded("a sale", link.nextReply(/^PUT \/v1\/kv\/shop\/sales/, true), SLACK_MS),
+          bounded("a sale", link.nextReply(/^PUT \/v1\/(?:once\/)?kv\/shop\/sales/, true), SLACK_MS),
         );
         const isRefused = () => this.#traffic.sent.some(({ status, to }) => status === 503 && to >= since);
         await eventually("a till must send its sale again", isRefused);
