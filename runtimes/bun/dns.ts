@@ -1,11 +1,11 @@
 // The DNS listener on Bun. UDP uses Bun's own socket, which is 50% faster than its node:dgram. TCP works as on Node.
 
-import type { DnsPacketHandler, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
+import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
 import type { OpenUdp } from "../node/dns/udp.ts";
 import { listenBoth } from "../node/dns.ts";
 
 export { recurse } from "../node/dns.ts";
-export type { DnsPacketHandler, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
+export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
 
 /** The part of Bun's UDP socket that is used here (https://bun.sh/docs/api/udp). */
 interface BunUdpSocket {
@@ -34,7 +34,7 @@ const FLAGS = { none: 0, port: 4, address: 16 } as const;
 const SEND_ATTEMPTS = 4;
 
 /** Listens on UDP and TCP, like `listenDns` on Node. */
-export function listenDns(handle: DnsPacketHandler, options: DnsListenOptions): Promise<DnsListener> {
+export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   return listenBoth(openUdp, handle, options);
 }
 

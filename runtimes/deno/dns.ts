@@ -2,12 +2,12 @@
 // TCP works as on Node.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { DnsPacketHandler, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
+import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
 import type { OpenUdp, SendPacket } from "../node/dns/udp.ts";
 import { listenBoth, openDgram, PACKETS_PER_TURN } from "../node/dns.ts";
 
 export { recurse } from "../node/dns.ts";
-export type { DnsPacketHandler, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
+export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
 
 interface NetAddress {
   transport: "udp";
@@ -29,7 +29,7 @@ declare const Deno: DenoGlobal;
 const PACKET_BYTES_MAX = 65_535;
 
 /** Listens on UDP and TCP, like `listenDns` on Node. */
-export function listenDns(handle: DnsPacketHandler, options: DnsListenOptions): Promise<DnsListener> {
+export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   return listenBoth(Deno.listenDatagram === undefined ? openDgram : openDatagrams, handle, options);
 }
 

@@ -64,11 +64,11 @@ export interface Runtime {
   listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener>;
   listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener>;
   httpPeers(): Peers;
-  listenDns(handle: DnsHandle, options: CallListenerOptions): Promise<{ port: number; close(): Promise<void> }>;
+  listenDns(handle: DnsPacketHandler, options: CallListenerOptions): Promise<{ port: number; close(): Promise<void> }>;
   /** Tells systemd that the API is ready, if systemd is waiting. @returns the reason for a failure, or null */
   tellReady(): string | null;
 }
-export type DnsHandle = (
+export type DnsPacketHandler = (
   packet: Uint8Array,
   transport: "udp" | "tcp",
   from: string,

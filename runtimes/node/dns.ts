@@ -4,7 +4,7 @@
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { setImmediate } from "node:timers";
-import { type DnsPacketHandler, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns/tcp.ts";
+import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns/tcp.ts";
 import { listenDnsUdp, type OpenUdp } from "./dns/udp.ts";
 import { ifAvailable } from "./host/system-answers.ts";
 import { ALLOCATES_RECEIVE_BUFFER_PER_PACKET, UDP_STARVES_TCP } from "./workarounds.ts";
@@ -24,16 +24,12 @@ export const PACKETS_PER_TURN = 32;
 const PORT_TRIES = 10;
 
 /** Listens on UDP and TCP. Port 0 takes any port free for both. @throws OperationalError that names the address. */
-export function listenDns(handle: DnsPacketHandler, options: DnsListenOptions): Promise<DnsListener> {
+export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   return listenBoth(openDgram, handle, options);
 }
 
 /** Starts a UDP listener and a TCP listener on the same port. */
-export async function listenBoth(
-  open: OpenUdp,
-  handle: DnsPacketHandler,
-  options: DnsListenOptions,
-): Promise<DnsListener> {
+export async function listenBoth(open: OpenUdp, handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   for (let tries = 1; ; tries += 1) {
     const udp = await listenDnsUdp(open, handle, options);
     try {

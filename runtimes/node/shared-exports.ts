@@ -8,7 +8,7 @@ export { loadClientOptions } from "./cli/io.ts";
 export { readConfig } from "./config/files.ts";
 export { acquireDataDir } from "./storage/data-dir-lock.ts";
 export type { DataDirLock, DataDirOptions } from "./storage/data-dir-lock.ts";
-export type { DnsPacketHandler, DnsListener, DnsListenOptions } from "./dns/tcp.ts";
+export type { DnsHandle, DnsListener, DnsListenOptions } from "./dns/tcp.ts";
 export { listenGossip } from "./peers/gossip-listener.ts";
 export type { GossipListenOptions } from "./peers/gossip-listener.ts";
 export type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";

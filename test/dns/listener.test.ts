@@ -5,7 +5,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
-import type { DnsPacketHandler, DnsListener, DnsListenOptions } from "../../runtimes/node/dns/tcp.ts";
+import type { DnsHandle, DnsListener, DnsListenOptions } from "../../runtimes/node/dns/tcp.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { eventually } from "../support/eventually.ts";
 import { decode, queryPacket, serviceFor } from "./ask.ts";
@@ -22,11 +22,11 @@ for (let i = 0; i < 1500; i += 1) {
   source.register({ Node: `n${i}`, Address: `10.0.${i >> 8}.${i & 255}`, Service: { Service: "web" } });
 }
 const service = serviceFor(source);
-const answerNow: DnsPacketHandler = (packet, transport, from) => service.handle(packet, transport, from);
+const answerNow: DnsHandle = (packet, transport, from) => service.handle(packet, transport, from);
 
 async function listening(
   t: TestContext,
-  handle: DnsPacketHandler = answerNow,
+  handle: DnsHandle = answerNow,
   options: Partial<DnsListenOptions> = {},
 ): Promise<DnsListener> {
   const listener = await listenDns(handle, { address: HOST, port: 0, ...options });
@@ -214,7 +214,7 @@ test("DNS: connections are limited per client address", async (t) => {
 test("DNS: an exception in the handler is reported and affects only that question", async (t) => {
   const errors: unknown[] = [];
   let calls = 0;
-  const handle: DnsPacketHandler = (packet, transport) => {
+  const handle: DnsHandle = (packet, transport) => {
     calls += 1;
     if (calls === 1) throw new TypeError("a bug");
     if (calls === 2) return Promise.reject(new TypeError("a later bug"));

@@ -31,7 +31,7 @@ export interface DnsListenOptions extends LimitOptions {
 
 /** Listens on TCP, or on TLS (RFC 7858). @throws OperationalError if the address cannot be bound. */
 export async function listenDnsTcp(
-  handle: DnsPacketHandler,
+  handle: DnsHandle,
   options: DnsListenOptions,
   tls?: TlsAcceptor,
 ): Promise<DnsListener> {
@@ -77,7 +77,7 @@ const NO_HTTP =
 class DnsConnection {
   readonly #socket: Socket;
   readonly #from: string;
-  readonly #handle: DnsPacketHandler;
+  readonly #handle: DnsHandle;
   readonly #onError: ((error: unknown) => void) | undefined;
   #unread: Uint8Array = new Uint8Array(0);
   /** Questions being answered. */
@@ -86,7 +86,7 @@ class DnsConnection {
   /** When a message was last completed or the send buffer last drained. */
   #active: number = performance.now();
 
-  constructor(socket: Socket, from: string, handle: DnsPacketHandler, options: DnsListenOptions) {
+  constructor(socket: Socket, from: string, handle: DnsHandle, options: DnsListenOptions) {
     this.#socket = socket;
     this.#from = from;
     this.#handle = handle;
@@ -192,11 +192,7 @@ class DnsConnection {
 }
 
 /** `DnsService.handle`. The packet's buffer may be reused after the call returns. */
-export type DnsPacketHandler = (
-  packet: Uint8Array,
-  transport: DnsTransport,
-  from: string,
-) => Awaitable<Uint8Array | null>;
+export type DnsHandle = (packet: Uint8Array, transport: DnsTransport, from: string) => Awaitable<Uint8Array | null>;
 
 export interface DnsListener {
   readonly port: number;

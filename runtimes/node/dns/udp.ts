@@ -7,7 +7,7 @@ import { memoryShare } from "../../../src/util/memory-budget.ts";
 import { watchKernelDrops } from "./kernel-drops.ts";
 import { UdpBacklog } from "./udp-backlog.ts";
 import { memoryLimit } from "../host/memory-limit.ts";
-import type { DnsPacketHandler, DnsListener, DnsListenOptions } from "./tcp.ts";
+import type { DnsHandle, DnsListener, DnsListenOptions } from "./tcp.ts";
 import { ownAddresses } from "../host/facts.ts";
 import { listenError } from "../sockets/open-port.ts";
 
@@ -38,11 +38,7 @@ export interface UdpSocket extends DnsListener {
 export type OpenUdp = (address: string, port: number, sharing: Sharing, receive: SendPacket) => Promise<UdpSocket>;
 
 /** @throws OperationalError that names the address. */
-export async function listenDnsUdp(
-  open: OpenUdp,
-  handle: DnsPacketHandler,
-  options: DnsListenOptions,
-): Promise<DnsListener> {
+export async function listenDnsUdp(open: OpenUdp, handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   const { address, port } = options;
   const sockets = new Sockets(open, handle, options);
   try {
@@ -60,7 +56,7 @@ export async function listenDnsUdp(
 class Sockets {
   port: number;
   readonly #open: OpenUdp;
-  readonly #handle: DnsPacketHandler;
+  readonly #handle: DnsHandle;
   readonly #options: DnsListenOptions;
   readonly #byAddress = new Map<string, UdpSocket>();
   readonly #countDrops = watchKernelDrops((count) => this.#options.report?.dropped?.(count));
@@ -69,7 +65,7 @@ class Sockets {
   #isClosed = false;
   #isLookingUp = false;
 
-  constructor(open: OpenUdp, handle: DnsPacketHandler, options: DnsListenOptions) {
+  constructor(open: OpenUdp, handle: DnsHandle, options: DnsListenOptions) {
     this.#open = open;
     this.#handle = handle;
     this.#options = options;
@@ -167,7 +163,7 @@ async function loopbackPeerOf(ownPort: number, peerPort: number): Promise<string
 
 /** Answers packets, synchronously if possible. It never throws: the handler's errors go to `onError`. */
 function answering(
-  handle: DnsPacketHandler,
+  handle: DnsHandle,
   { onError, report }: DnsListenOptions,
   backlog: UdpBacklog,
   send: SendPacket,

@@ -18,6 +18,13 @@ import { looseProgram, strictProgram } from "./typed-programs.ts";
 /** A program only passes these from one of our functions to another. */
 const OPAQUE = /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|DescriptorBudget) .*\{$/gm;
 
+/** Internal names of 0.7.0 that its public types lead to. The manual has none of them. */
+const RENAMED = new Map([
+  ["asker", "token"],
+  ["upkeep", "background"],
+  ["nameWrite", "nextWriteId"],
+]);
+
 /** Classes with private fields are compared by name, and every version has its own. */
 function write(folder: string, declarations: Declarations): void {
   for (const [path, text] of Object.entries(declarations)) {
@@ -31,6 +38,7 @@ function write(folder: string, declarations: Declarations): void {
       // subcode.
       .replace(/^type Added</m, "type Added<T> = T;\ntype HiddenAdded<")
       .replace(/readonly subcode\?: .*;/, "readonly subcode?: string | undefined;")
+      .replaceAll(/\w+/g, (word) => RENAMED.get(word) ?? word)
       // A later version may report new words here.
       .replaceAll(/^type Error(?:Code|Subcode) =|\bReplicationType:/gm, "$& string |");
     writeFileSync(join(folder, path), comparable);
