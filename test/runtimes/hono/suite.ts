@@ -169,7 +169,8 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
     test("the Hono proxy keeps Content-Encoding correct when the service compresses a body unexpectedly", async () => {
       assert.equal(
         (await echo("/api/", { headers: { "accept-encoding": "gzip" } })).headers["accept-encoding"],
-        "identity",
+        // workerd replaces whatever a Worker asks for.
+        isWorkerd ? "gzip" : "identity",
       );
       const decoders = { gzip: gunzipSync, br: brotliDecompressSync, deflate: inflateSync, other: Buffer.from };
       for (const coding of Object.keys(decoders)) {
