@@ -185,10 +185,11 @@ const CASES: Record<string, Case> = {
     mesh({}),
     passes(rawRequest("/x/../admin")),
   ],
+  // A rule that denies matches repeated slashes either way, so only the app sees the difference.
   [`${NORMALIZATION}.MergeSlashes`]: () => [
     mesh({}),
     normalizing({ MergeSlashes: true }),
-    passes(rawRequest("//admin")),
+    async () => (await direct(rawRequest("/a//b"))).includes('"url":"/a//b"'),
   ],
   [`${NORMALIZATION}.PathWithEscapedSlashesAction`]: () => [
     mesh({}),
