@@ -2,6 +2,17 @@
 import { Heap } from "../../../src/util/heap.ts";
 import { type Clock, real } from "./scope.ts";
 
+/** Sockets are real, and on a busy machine a real timer can overtake a message. So a message gets further turns. */
+const TURNS_FOR_A_MESSAGE = 4;
+let turnsOwed = 0;
+
+WebSocket.prototype.send = new Proxy(WebSocket.prototype.send, {
+  apply(send, socket, given) {
+    turnsOwed = TURNS_FOR_A_MESSAGE;
+    return Reflect.apply(send, socket, given);
+  },
+});
+
 /** The time of one stage. Only `step` moves it. */
 export class VirtualTime implements Clock {
   #now: number;
@@ -33,8 +44,9 @@ export class VirtualTime implements Clock {
     return true;
   }
 
-  /** Lets all work finish that needs no time. A real timer fires only when workerd has nothing else to do. */
-  settle(): Promise<void> {
-    return new Promise((resolve) => void real.setTimeout(resolve, 0));
+  /** Lets all work finish that needs no time. */
+  async settle(): Promise<void> {
+    for (turnsOwed = Math.max(turnsOwed, 1); turnsOwed > 0; turnsOwed--)
+      await new Promise((resolve) => void real.setTimeout(resolve, 0));
   }
 }
