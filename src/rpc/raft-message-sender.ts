@@ -6,6 +6,7 @@ import { batchPieces, decodeBatch, messagePieces } from "../codec/raft-message.t
 import type { AppendEntries, Message } from "../raft/types.ts";
 import { lengthOf } from "../util/bytes.ts";
 import { listOf, type Pieces } from "../util/pieces.ts";
+import { LARGE_BYTES } from "./link/liveness.ts";
 import type { PeerClient } from "./peer-calls.ts";
 
 /** The path for Raft messages. The request and the reply each hold one batch. */
@@ -35,6 +36,8 @@ export interface PeerPace {
   readonly entriesMs: number;
   /** After this time without a reply, a control call no longer holds up the next one. */
   readonly hangsMs: number;
+  /** Likewise for a small call with entries. A large one may still be on its way, and would be sent twice. */
+  readonly entriesHangMs: number;
 }
 
 /** The limits on a lane's calls in flight: of those that have left, and of those that hang. */
@@ -100,8 +103,8 @@ class Lane {
   #queue: Message[] = [];
   #bytes = 0;
   #calls = 0;
-  /** The newest call, until it has left or ended. */
-  #newest: { readonly startedMs: number } | null = null;
+  /** The newest call, until it has left or ended, and the time from which it no longer holds up the next one. */
+  #newest: { readonly hangsAtMs: number } | null = null;
   #isDue = false;
   /** The term and index at which the entries so far end. */
   #end = { term: 0, index: 0 };
@@ -165,8 +168,12 @@ class Lane {
   get #mayCall(): boolean {
     if (this.#queue.length === 0) return false;
     if (this.#newest === null) return this.#calls < CALLS_MAX;
-    const isHanging = this.#options.now() - this.#newest.startedMs >= this.#pace.hangsMs;
-    return this.#kind === "control" && isHanging && this.#calls < HANGING_MAX;
+    return this.#options.now() >= this.#newest.hangsAtMs && this.#calls < HANGING_MAX;
+  }
+
+  #hangsMs(bytes: number): number {
+    if (this.#kind === "control") return this.#pace.hangsMs;
+    return bytes <= LARGE_BYTES ? this.#pace.entriesHangMs : Infinity;
   }
 
   /** Yields first, so that the messages of this turn share a batch. */
@@ -201,7 +208,8 @@ class Lane {
     const id = this.#id;
     const kind = this.#kind;
     const attempt = this.#attempt;
-    const call = (this.#newest = { startedMs: now() });
+    const startedMs = now();
+    const call = (this.#newest = { hangsAtMs: startedMs + this.#hangsMs(lengthOf(batch)) });
     const release = (): void => {
       if (this.#newest === call) this.#newest = null;
       this.#proceed();
@@ -220,7 +228,7 @@ class Lane {
     release();
     if (this.#stopped) return;
     if (messages !== null) {
-      if (entries !== null) this.#options.replicated?.(id, entries, now() - call.startedMs);
+      if (entries !== null) this.#options.replicated?.(id, entries, now() - startedMs);
       received(id, messages);
     } else if (attempt === this.#attempt) {
       // Queued entries would be refused, and other messages are about as old and would fail too.

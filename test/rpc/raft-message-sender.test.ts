@@ -19,6 +19,7 @@ function append(prevIndex: number, bytes: number | null): AppendEntries {
 function start() {
   const calls: { said: string; leave(): void; answer(): void; fail(): void }[] = [];
   const lost = { count: 0 };
+  const clock = { ms: 0 };
   const sender = new MessageSender({
     client: {
       call: (_peer, _path, batch, terms) =>
@@ -36,14 +37,14 @@ function start() {
     address: () => "s2:8300",
     unreachable: () => (lost.count += 1),
     received: () => {},
-    now: () => 0,
-    pace: () => ({ controlMs: 1000, entriesMs: 2000, hangsMs: 100 }),
+    now: () => clock.ms,
+    pace: () => ({ controlMs: 1000, entriesMs: 2000, hangsMs: 100, entriesHangMs: 500 }),
   });
   const send = (prevIndex: number, bytes: number | null, isInOrder = bytes !== null) => {
     sender.send("s2", append(prevIndex, bytes), isInOrder);
     return turn();
   };
-  return { sender, calls, lost, send, said: () => turn().then(() => calls.map(({ said }) => said)) };
+  return { sender, calls, clock, lost, send, said: () => turn().then(() => calls.map(({ said }) => said)) };
 }
 
 test("Raft heartbeats are not delayed by a large entry that directly follows another entry", async () => {
@@ -62,6 +63,33 @@ test("entries follow as soon as the previous call has left, and otherwise wait f
   assert.deepEqual(await said(), ["bulk 5"]);
   calls[0]!.leave();
   assert.deepEqual(await said(), ["bulk 5", "bulk 6,7"]);
+});
+
+test("a small call with entries that hangs lets the next one pass, and its late failure changes nothing", async () => {
+  const { calls, clock, lost, send, said } = start();
+  await send(5, 10);
+  clock.ms = 499;
+  await send(6, 10);
+  assert.deepEqual(await said(), ["bulk 5"]);
+  clock.ms = 500;
+  await send(7, null, true);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6,7"]);
+
+  // The peer refuses those, so the leader starts over.
+  calls[1]!.answer();
+  await turn();
+  await send(5, 10);
+  calls[0]!.fail();
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6,7", "bulk 5"]);
+  assert.equal(lost.count, 0);
+});
+
+test("a large call with entries is not overtaken, however long it takes", async () => {
+  const { clock, send, said } = start();
+  await send(5, 100_000);
+  clock.ms = 60_000;
+  await send(6, 10);
+  assert.deepEqual(await said(), ["bulk 5"]);
 });
 
 test("a lost heartbeat does not make the leader send entries again, and lost entries do so once", async () => {

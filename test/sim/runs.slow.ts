@@ -24,6 +24,10 @@ test("simulator: a removed server returns after a leader had lost the cluster's 
   await passes(makeScenario(496502138, faultKinds, { witness: true }));
 });
 
+test("simulator: writes resume soon after a call with entries for the witness is lost", async () => {
+  await passes(makeScenario(4135749812, faultKinds, { witness: true }));
+});
+
 test("simulator: a seed with agents that upgrade from 0.7.0 passes all checks", async () => {
   await passes(makeScenario(1, faultKinds, { upgrade: true, chaosMs: 2 * CHAOS_MS }));
 });

@@ -35,7 +35,7 @@ const REPEATABLE_VOUCHED_MS = 10_000;
 /** A peer from which nothing at all arrives gets the time for this much, or for the largest single call. */
 const UNHEARD_BYTES = 1024 * 1024;
 /** Smaller calls delay nothing on any usable link. */
-const LARGE_BYTES = 16 * 1024;
+export const LARGE_BYTES: number = 16 * 1024;
 /** After a stall of this agent, the time in which it reads what has arrived meanwhile. */
 const LISTEN_MS_MAX = 1000;
 

@@ -37,8 +37,8 @@ export interface RaftTransportOptions {
 /** The least time that a server may be silent on a control call and on entries. A stalled one is not lost at once. */
 const CONTROL_MS_MIN = 1000;
 const ENTRIES_MS_MIN = 2000;
-/** A witness may have to be woken. */
-const WITNESS_PACE: PeerPace = { controlMs: 2000, entriesMs: 10_000, hangsMs: 200 };
+/** A witness may have to be woken. Writes may depend on it, so they do not wait that long behind a lost call. */
+const WITNESS_PACE: PeerPace = { controlMs: 2000, entriesMs: 10_000, hangsMs: 200, entriesHangMs: 2000 };
 /** The machine hears of round trips in these steps, so that it hears nothing on a local network. */
 const DISTANCE_STEP_MS = 25;
 /** The usual timings allow for a witness whose round trip is at most this share of the election timeout. */
@@ -69,6 +69,7 @@ export class RaftTransport {
       controlMs: Math.max(CONTROL_MS_MIN, electionTimeoutMs / 2),
       entriesMs: Math.max(ENTRIES_MS_MIN, electionTimeoutMs),
       hangsMs: electionTimeoutMs / 8,
+      entriesHangMs: Infinity,
     };
     // These messages arrived in a reply, so responses to them need a new call.
     const received = (from: string, messages: readonly Message[]): void => {
