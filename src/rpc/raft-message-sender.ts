@@ -36,7 +36,7 @@ export interface PeerPace {
   readonly entriesMs: number;
   /** After this time without a reply, a control call no longer holds up the next one. */
   readonly hangsMs: number;
-  /** Likewise for a small call with entries. A large one may still be on its way, and would be sent twice. */
+  /** The least such time for a small call with entries. A large one may be on its way, and would be sent twice. */
   readonly entriesHangMs: number;
 }
 
@@ -95,6 +95,11 @@ interface Batch {
   readonly entries: number | null;
 }
 
+interface Call {
+  readonly startedMs: number;
+  readonly bytes: number;
+}
+
 class Lane {
   readonly #options: MessageSenderOptions;
   readonly #id: string;
@@ -103,8 +108,10 @@ class Lane {
   #queue: Message[] = [];
   #bytes = 0;
   #calls = 0;
-  /** The newest call, until it has left or ended, and the time from which it no longer holds up the next one. */
-  #newest: { readonly hangsAtMs: number } | null = null;
+  /** The newest call, until it has left or ended. */
+  #newest: Call | null = null;
+  /** How long the last call that was answered took. */
+  #lastCallMs = 0;
   #isDue = false;
   /** The term and index at which the entries so far end. */
   #end = { term: 0, index: 0 };
@@ -168,12 +175,14 @@ class Lane {
   get #mayCall(): boolean {
     if (this.#queue.length === 0) return false;
     if (this.#newest === null) return this.#calls < CALLS_MAX;
-    return this.#options.now() >= this.#newest.hangsAtMs && this.#calls < HANGING_MAX;
+    return this.#isHanging(this.#newest) && this.#calls < HANGING_MAX;
   }
 
-  #hangsMs(bytes: number): number {
-    if (this.#kind === "control") return this.#pace.hangsMs;
-    return bytes <= LARGE_BYTES ? this.#pace.entriesHangMs : Infinity;
+  #isHanging({ startedMs, bytes }: Call): boolean {
+    const waitedMs = this.#options.now() - startedMs;
+    if (this.#kind === "control") return waitedMs >= this.#pace.hangsMs;
+    // More calls would make a slow peer slower, so the wait grows with its last call and with those that it still owes.
+    return bytes <= LARGE_BYTES && waitedMs >= Math.max(this.#pace.entriesHangMs, 2 * this.#lastCallMs) * this.#calls;
   }
 
   /** Yields first, so that the messages of this turn share a batch. */
@@ -208,8 +217,7 @@ class Lane {
     const id = this.#id;
     const kind = this.#kind;
     const attempt = this.#attempt;
-    const startedMs = now();
-    const call = (this.#newest = { hangsAtMs: startedMs + this.#hangsMs(lengthOf(batch)) });
+    const call = (this.#newest = { startedMs: now(), bytes: lengthOf(batch) });
     const release = (): void => {
       if (this.#newest === call) this.#newest = null;
       this.#proceed();
@@ -225,10 +233,11 @@ class Lane {
       if (!this.#stopped) this.#options.failed?.(id, error);
     }
     this.#calls -= 1;
+    if (messages !== null) this.#lastCallMs = now() - call.startedMs;
     release();
     if (this.#stopped) return;
     if (messages !== null) {
-      if (entries !== null) this.#options.replicated?.(id, entries, now() - startedMs);
+      if (entries !== null) this.#options.replicated?.(id, entries, this.#lastCallMs);
       received(id, messages);
     } else if (attempt === this.#attempt) {
       // Queued entries would be refused, and other messages are about as old and would fail too.

@@ -84,6 +84,40 @@ test("a small call with entries that hangs lets the next one pass, and its late 
   assert.equal(lost.count, 0);
 });
 
+test("each call with entries that hangs lengthens the wait for the next one", async () => {
+  const { clock, send, said } = start();
+  await send(5, 10);
+  clock.ms = 500;
+  await send(6, 10);
+  clock.ms = 1499;
+  await send(7, 10);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6"]);
+  clock.ms = 1500;
+  await send(8, 10);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6", "bulk 7,8"]);
+});
+
+test("a peer that answers slowly gets one call with entries at a time, until it is fast again", async () => {
+  const { calls, clock, send, said } = start();
+  await send(5, 10);
+  clock.ms = 1500;
+  calls[0]!.answer();
+  await turn();
+  await send(6, 10);
+  clock.ms = 4499;
+  await send(7, 10);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6"]);
+
+  calls[1]!.answer();
+  await turn();
+  calls[2]!.answer();
+  await turn();
+  await send(8, 10);
+  clock.ms += 500;
+  await send(9, 10);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6", "bulk 7", "bulk 8", "bulk 9"]);
+});
+
 test("a large call with entries is not overtaken, however long it takes", async () => {
   const { clock, send, said } = start();
   await send(5, 100_000);
