@@ -110,8 +110,10 @@ class Lane {
   #calls = 0;
   /** The newest call, until it has left or ended. */
   #newest: Call | null = null;
-  /** How long the last call that was answered took. */
-  #lastCallMs = 0;
+  /** The call with entries that hung and was passed, until it ends. The peer may work on it before later ones. */
+  #passed: Call | null = null;
+  /** How long the peer last took to answer entries. */
+  #lastEntriesMs = 0;
   #isDue = false;
   /** The term and index at which the entries so far end. */
   #end = { term: 0, index: 0 };
@@ -181,8 +183,14 @@ class Lane {
   #isHanging({ startedMs, bytes }: Call): boolean {
     const waitedMs = this.#options.now() - startedMs;
     if (this.#kind === "control") return waitedMs >= this.#pace.hangsMs;
-    // More calls would make a slow peer slower, so the wait grows with its last call and with those that it still owes.
-    return bytes <= LARGE_BYTES && waitedMs >= Math.max(this.#pace.entriesHangMs, 2 * this.#lastCallMs) * this.#calls;
+    // More calls would make a slow peer slower. So one call at most is passed, and only if it is slow for this peer.
+    if (bytes > LARGE_BYTES || this.#passed !== null) return false;
+    return waitedMs >= Math.max(this.#pace.entriesHangMs, 2 * this.#lastEntriesMs);
+  }
+
+  get #workMs(): number {
+    if (this.#kind === "control") return this.#pace.controlMs;
+    return this.#passed === null ? this.#pace.entriesMs : 2 * this.#pace.entriesMs;
   }
 
   /** Yields first, so that the messages of this turn share a batch. */
@@ -217,27 +225,29 @@ class Lane {
     const id = this.#id;
     const kind = this.#kind;
     const attempt = this.#attempt;
+    if (kind === "bulk") this.#passed ??= this.#newest;
     const call = (this.#newest = { startedMs: now(), bytes: lengthOf(batch) });
     const release = (): void => {
       if (this.#newest === call) this.#newest = null;
       this.#proceed();
     };
-    const workMs = kind === "control" ? this.#pace.controlMs : this.#pace.entriesMs;
     const at = address(id);
     let messages: readonly Message[] | null = null;
     this.#calls += 1;
     try {
-      const terms = { kind, workMs, sent: release, isCopied: true };
+      const terms = { kind, workMs: this.#workMs, sent: release, isCopied: true };
       if (at !== null) messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, terms));
     } catch (error) {
       if (!this.#stopped) this.#options.failed?.(id, error);
     }
     this.#calls -= 1;
-    if (messages !== null) this.#lastCallMs = now() - call.startedMs;
+    const tookMs = now() - call.startedMs;
+    if (this.#passed === call) this.#passed = null;
+    if (messages !== null && (entries ?? 0) > 0) this.#lastEntriesMs = tookMs;
     release();
     if (this.#stopped) return;
     if (messages !== null) {
-      if (entries !== null) this.#options.replicated?.(id, entries, this.#lastCallMs);
+      if (entries !== null) this.#options.replicated?.(id, entries, tookMs);
       received(id, messages);
     } else if (attempt === this.#attempt) {
       // Queued entries would be refused, and other messages are about as old and would fail too.

@@ -17,17 +17,18 @@ function append(prevIndex: number, bytes: number | null): AppendEntries {
 
 /** A sender whose calls the test ends. `said` has the kind of each, and the `prevIndex` of its messages. */
 function start() {
-  const calls: { said: string; leave(): void; answer(): void; fail(): void }[] = [];
+  const calls: { said: string; workMs: number; leave(): void; answer(): void; fail(): void }[] = [];
   const lost = { count: 0 };
   const clock = { ms: 0 };
   const sender = new MessageSender({
     client: {
       call: (_peer, _path, batch, terms) =>
         new Promise((resolve, reject) => {
-          const { kind, sent } = terms as CallTerms;
+          const { kind, workMs, sent } = terms as CallTerms;
           const indexes = (decodeBatch(join(listOf(batch))) as AppendEntries[]).map(({ prevIndex }) => prevIndex);
           calls.push({
             said: `${kind} ${indexes}`,
+            workMs,
             leave: sent!,
             answer: () => resolve(encodeBatch([])),
             fail: reject,
@@ -84,17 +85,37 @@ test("a small call with entries that hangs lets the next one pass, and its late 
   assert.equal(lost.count, 0);
 });
 
-test("each call with entries that hangs lengthens the wait for the next one", async () => {
-  const { clock, send, said } = start();
+test("one call with entries is passed at a time, and later calls get the time for both until it ends", async () => {
+  const { calls, clock, send, said } = start();
   await send(5, 10);
   clock.ms = 500;
   await send(6, 10);
-  clock.ms = 1499;
+  clock.ms = 1900;
   await send(7, 10);
   assert.deepEqual(await said(), ["bulk 5", "bulk 6"]);
-  clock.ms = 1500;
+  calls[1]!.answer();
+  await turn();
+  calls[0]!.answer();
+  calls[2]!.answer();
+  await turn();
   await send(8, 10);
-  assert.deepEqual(await said(), ["bulk 5", "bulk 6", "bulk 7,8"]);
+  assert.deepEqual(
+    calls.map(({ said, workMs }) => `${said}: ${workMs}`),
+    ["bulk 5: 2000", "bulk 6: 4000", "bulk 7: 4000", "bulk 8: 2000"],
+  );
+});
+
+test("a quick reply to a probe does not make a slow peer seem fast", async () => {
+  const { calls, clock, send, said } = start();
+  await send(5, 10);
+  clock.ms = 1500;
+  calls[0]!.answer();
+  await send(6, null, true);
+  calls[1]!.answer();
+  await send(6, 10);
+  clock.ms = 3000;
+  await send(7, 10);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6", "bulk 6"]);
 });
 
 test("a peer that answers slowly gets one call with entries at a time, until it is fast again", async () => {
