@@ -110,7 +110,7 @@ class Lane {
   #calls = 0;
   /** The newest call, until it has left or ended. */
   #newest: Call | null = null;
-  /** The call with entries that hung and was passed, until it ends. The peer may work on it before later ones. */
+  /** The call that hung and was passed. The peer may be busy with it, until it ends or other entries are answered. */
   #passed: Call | null = null;
   /** How long the peer last took to answer entries. */
   #lastEntriesMs = 0;
@@ -242,8 +242,9 @@ class Lane {
     }
     this.#calls -= 1;
     const tookMs = now() - call.startedMs;
-    if (this.#passed === call) this.#passed = null;
-    if (messages !== null && (entries ?? 0) > 0) this.#lastEntriesMs = tookMs;
+    const hasAnsweredEntries = messages !== null && (entries ?? 0) > 0;
+    if (hasAnsweredEntries) this.#lastEntriesMs = tookMs;
+    if (hasAnsweredEntries || this.#passed === call) this.#passed = null;
     release();
     if (this.#stopped) return;
     if (messages !== null) {

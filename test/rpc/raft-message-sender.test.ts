@@ -89,20 +89,34 @@ test("one call with entries is passed at a time, and later calls get the time fo
   const { calls, clock, send, said } = start();
   await send(5, 10);
   clock.ms = 500;
-  await send(6, 10);
+  await send(6, null, true);
+  calls[1]!.answer();
+  await send(5, 10);
   clock.ms = 1900;
-  await send(7, 10);
-  assert.deepEqual(await said(), ["bulk 5", "bulk 6"]);
+  await send(6, 10);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6", "bulk 5"]);
+  calls[2]!.fail();
+  calls[0]!.fail();
+  await turn();
+  await send(5, 10);
+  assert.deepEqual(
+    calls.map(({ workMs }) => workMs),
+    [2000, 4000, 4000, 2000],
+  );
+});
+
+test("once later entries are answered, a lost call no longer keeps the next lost one from being passed", async () => {
+  const { calls, clock, send, said } = start();
+  await send(5, 10);
+  clock.ms = 500;
+  await send(6, 10);
   calls[1]!.answer();
   await turn();
-  calls[0]!.answer();
-  calls[2]!.answer();
-  await turn();
-  await send(8, 10);
-  assert.deepEqual(
-    calls.map(({ said, workMs }) => `${said}: ${workMs}`),
-    ["bulk 5: 2000", "bulk 6: 4000", "bulk 7: 4000", "bulk 8: 2000"],
-  );
+  await send(5, 10);
+  clock.ms = 1000;
+  await send(6, 10);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6", "bulk 5", "bulk 6"]);
+  assert.equal(calls[2]!.workMs, 2000);
 });
 
 test("a quick reply to a probe does not make a slow peer seem fast", async () => {
