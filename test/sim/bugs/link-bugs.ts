@@ -55,7 +55,7 @@ export const LINK_BUGS: readonly Bug[] = [
       {
         file: "src/rpc/raft-message-sender.ts",
         find: "if (at !== null) messages =",
-        replace: `if (at !== null && entries) client.call({ id, address: at }, MESSAGE_PATH, batch, { kind, workMs }).catch(() => {});
+        replace: `if (at !== null && entries) client.call({ id, address: at }, MESSAGE_PATH, batch, { kind, workMs: this.#workMs }).catch(() => {});
           if (at !== null) messages =`,
       },
     ],
