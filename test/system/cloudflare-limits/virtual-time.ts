@@ -2,16 +2,20 @@
 import { Heap } from "../../../src/util/heap.ts";
 import { type Clock, real } from "./scope.ts";
 
-/** Sockets are real, and on a busy machine a real timer can overtake a message. So a message gets further turns. */
+/** Sockets and gzip streams are real, and a real timer can overtake a message to them. So it gets further turns. */
 const TURNS_FOR_A_MESSAGE = 4;
 let turnsOwed = 0;
 
-WebSocket.prototype.send = new Proxy(WebSocket.prototype.send, {
-  apply(send, socket, given) {
-    turnsOwed = TURNS_FOR_A_MESSAGE;
-    return Reflect.apply(send, socket, given);
-  },
-});
+const owingTurns = <F extends (...given: never[]) => unknown>(method: F): F =>
+  new Proxy(method, {
+    apply(send, target, given) {
+      turnsOwed = TURNS_FOR_A_MESSAGE;
+      return Reflect.apply(send, target, given);
+    },
+  });
+
+WebSocket.prototype.send = owingTurns(WebSocket.prototype.send);
+WritableStreamDefaultWriter.prototype.write = owingTurns(WritableStreamDefaultWriter.prototype.write);
 
 /** The time of one stage. Only `step` moves it. */
 export class VirtualTime implements Clock {
