@@ -264,6 +264,12 @@ export const LACKS_LATIN1_SHORTCUT: boolean = isBun;
 // The process
 
 /**
+ * SIGUSR1 opens the debugger even if the signal has a listener, and nothing turns that off. cli/debug-signal.ts closes
+ * it again. Present in Deno 2.9.10. Try debug-signal.node.test.ts, with Node's expectations.
+ */
+export const OPENS_DEBUGGER_DESPITE_LISTENER: boolean = isDeno;
+
+/**
  * `process.stdout` and `process.stderr` leave a pipe in blocking mode, so a full one stops the event loop.
  * telemetry/pipe-output.ts changes the mode through a `net.Socket`, and changes it back for other writers.
  * Present in Deno 2.9.6. Try unread-output.node.test.ts.

@@ -4,10 +4,12 @@ import { cliFeatures } from "../../../src/features/commands.ts";
 import { COMMIT, VERSION } from "../../../src/version.ts";
 import type { Runtime } from "../agent-instance.ts";
 import { exitWith } from "./command-output.ts";
+import { disarmDebugSignal } from "./debug-signal.ts";
 import { nodeCliIo } from "./io.ts";
 
 /** Runs one command line and ends the process with its exit code. Only a command that runs an agent loads one. */
 export async function run(args: readonly string[], load: () => Promise<{ runtime: Runtime }>): Promise<void> {
+  disarmDebugSignal();
   const version = { version: VERSION, revision: COMMIT, buildDate: "" };
   const io = nodeCliIo(args, version, async (words, backup) => {
     // One after the other: Deno 2.8.0 fails to resolve `node:` modules in two imports at once.

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import type { TestContext } from "node:test";
+import { debuggersClose } from "../../support/debugger.ts";
 import { eventually } from "../../support/eventually.ts";
 import { killTree } from "../../support/kill-tree.ts";
 import { freePorts } from "../../support/ports.ts";
@@ -37,8 +38,8 @@ export function launch(t: TestContext, [program, ...words]: readonly string[], b
   return { child, code, output: () => output };
 }
 
-/** Tries `run` with the command `tool`, at the agent `base`. */
-export async function checkRun(t: TestContext, tool: readonly string[], base: string): Promise<void> {
+/** Tries `run` with the command `tool`, at the agent `base`. Deno cannot be kept from opening its debugger. */
+export async function checkRun(t: TestContext, tool: readonly string[], base: string, isDeno = false): Promise<void> {
   const [port] = (await freePorts(1)) as [number];
   const name = `web${port}`;
   const count = async (query = ""): Promise<number> =>
@@ -58,9 +59,10 @@ export async function checkRun(t: TestContext, tool: readonly string[], base: st
   stopped.child.kill("SIGTERM");
   await eventually(stopped.output, () => stopped.output().includes("has left discovery"));
   assert.deepEqual([await count(), await (await fetch(`http://127.0.0.1:${port}`)).text()], [0, "ok"]);
+  await debuggersClose(stopped.output());
   stopped.child.kill("SIGTERM");
   assert.equal(await stopped.code, 7, stopped.output());
-  assert.doesNotMatch(stopped.output(), /debugger/i);
+  if (!isDeno) assert.doesNotMatch(stopped.output(), /debugger/i);
 
   const crashed = await healthy("-interval=1h");
   process.kill(Number(/pid (\d+)/.exec(crashed.output())![1]), "SIGKILL");

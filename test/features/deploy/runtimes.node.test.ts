@@ -11,5 +11,5 @@ after(() => agent.kill9());
 
 for (const runtime of RUNTIMES)
   test(`\`run\` drains, and passes on signals and exit codes, on ${runtime}`, { timeout: HUNG_MS }, (t) =>
-    checkRun(t, toolCommand(runtime), agent.base),
+    checkRun(t, toolCommand(runtime), agent.base, runtime === "deno"),
   );
