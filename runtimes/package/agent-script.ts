@@ -3,6 +3,7 @@ import { printable } from "../../src/cli/escape-control-characters.ts";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { exitWith, outputs } from "../node/cli/command-output.ts";
+import { disarmDebugSignal } from "../node/cli/debug-signal.ts";
 import { startSecond } from "../node/host/systemd-notify.ts";
 
 /**
@@ -13,6 +14,7 @@ import { startSecond } from "../node/host/systemd-notify.ts";
 export async function run(words: readonly string[], explain: () => Promise<void>): Promise<void> {
   const parsed = parseAgentFlags(words);
   if ("error" in parsed || parsed.values.args.length > 0) return explain();
+  disarmDebugSignal();
   const isDeno = process.versions.deno !== undefined;
   if (!isDeno && startSecond()) return;
   // From here on, a closed pipe does not end the process.
