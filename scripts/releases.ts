@@ -17,6 +17,8 @@ export const RELEASES = {
   "7fd8b34f": "7fd8b34fc2b1dc5fb8b5bfddee1fa769bb0ddd6f",
   // It is 0.7.0, and is tagged in the same way.
   "6c248284": "6c2482846cabf327540457371535e6a9fae98a50",
+  // It is 0.8.0, and is tagged in the same way.
+  "5b955595": "5b9555957bf01b73ddf68d124301a2b3d71bd761",
 } as const;
 
 /** The name of a release. */

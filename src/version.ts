@@ -5,7 +5,7 @@ import { OperationalError } from "./types/error.ts";
 declare const PROCONSUL_COMMIT: string | undefined;
 
 /** Proconsul's own version. */
-export const VERSION = "0.8.0";
+export const VERSION = "0.9.0-dev";
 /** The short hash of the commit, with ".modified" if the build had other changes. Empty if it is unknown. */
 export const COMMIT: string = typeof PROCONSUL_COMMIT === "string" ? PROCONSUL_COMMIT : "";
 /** The version, with the commit as SemVer's build metadata: "0.3.0+1a2b3c4d". */
