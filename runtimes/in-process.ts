@@ -6,7 +6,6 @@ import type { RunningAgent } from "../src/running-agent.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import { SERF_HEALTH } from "../src/server/leader/member-to-catalog.ts";
 import { OperationalError } from "../src/types/error.ts";
-import { deferred } from "../src/util/deferred.ts";
 import { isBlocking } from "./waiting-queries.ts";
 
 /** An agent inside this program. */
@@ -50,7 +49,7 @@ export function inProcess(
     const signal = init?.signal ?? (input instanceof Request ? input : given).signal;
     signal.throwIfAborted();
     const gone = new AbortController();
-    const { promise: ended, reject } = deferred<never>();
+    const { promise: ended, reject } = Promise.withResolvers<never>();
     let stream: TransformStreamDefaultController | undefined;
     const forget = (): void => {
       open.delete(end);

@@ -6,7 +6,6 @@ import { joinLists } from "../../src/config/cloud-join.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { invalid, OperationalError } from "../../src/types/error.ts";
-import { deferred } from "../../src/util/deferred.ts";
 import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { readConfig } from "./config/files.ts";
@@ -102,7 +101,7 @@ export async function embed(options: EmbedOptions, runtime: Runtime): Promise<Em
     await free();
     throw error;
   }
-  const { promise: closed, resolve } = deferred<number>();
+  const { promise: closed, resolve } = Promise.withResolvers<number>();
   const drain = async (isBusy: () => boolean): Promise<void> => {
     // As on SIGTERM. A lone server has nothing to leave.
     if (exitCode === null) {

@@ -7,7 +7,6 @@ import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../src/features/setup/
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { OperationalError, refused } from "../../src/types/error.ts";
-import { deferred } from "../../src/util/deferred.ts";
 import { whenShellEnds } from "../exit-with-npm.ts";
 import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
@@ -46,7 +45,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   const configured = await configure(given, backupStore !== undefined);
   if (configured === null) return 1;
   const { flags, sources, ...read } = configured;
-  const { promise: ended, resolve: end } = deferred<number>();
+  const { promise: ended, resolve: end } = Promise.withResolvers<number>();
   const starting = (config: AgentConfig, advice: string | null): void => {
     if (backupStore === undefined) print(`==> Starting Proconsul agent...\n${banner(config, runtime.name)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);

@@ -8,7 +8,6 @@ import { LOWEST_BYTES_PER_MS } from "../rpc/link/link.ts";
 import type { Origin } from "../rpc/request.ts";
 import { concat } from "../util/bytes.ts";
 import { readUpTo } from "../util/chunks.ts";
-import { type Deferred, deferred } from "../util/deferred.ts";
 import { memoryShare } from "../util/memory-budget.ts";
 import { pathOf } from "./canonical-path.ts";
 import type { HttpRequest } from "./request.ts";
@@ -59,7 +58,7 @@ interface Upload extends BodySender {
   /** Its length, or the most that it may have. */
   bytes: number;
   readonly read: () => Promise<Uint8Array>;
-  readonly body: Deferred<Uint8Array>;
+  readonly body: PromiseWithResolvers<Uint8Array>;
   ticket: Ticket<Upload>;
   /** Its part of the share `bodies`. */
   reservedBytes: number;
@@ -207,7 +206,7 @@ export class RequestBodies implements HeaderRoom {
       datacenter,
       bytes,
       read,
-      body: deferred(),
+      body: Promise.withResolvers(),
       timer: null,
       reservedBytes: 0,
       waitingBytes: 0,

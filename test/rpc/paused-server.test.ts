@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { Timers } from "../../src/host/timers.ts";
 import { whileUpstream } from "../../src/rpc/forward-in-datacenter.ts";
 import type { Upstream } from "../../src/rpc/route-dependencies.ts";
-import { deferred } from "../../src/util/deferred.ts";
 
 for (const isBack of [true, false])
   test(`a write ${isBack ? "goes on if its server is heard again" : "fails if its server stays silent"}`, async () => {
@@ -13,7 +12,7 @@ for (const isBack of [true, false])
     const peer = { id: "s1", address: "10.0.0.1:8300" };
     const onChange = (changed: () => void) => ((state.changed = changed), () => {});
     const upstream = { peer, onChange, isLost: () => state.isLost } as unknown as Upstream;
-    const call = deferred<string>();
+    const call = Promise.withResolvers<string>();
     const write = whileUpstream({ timers, upstream }, peer, true, call.promise);
     state.changed();
     state.isLost = !isBack;

@@ -2,7 +2,6 @@
 import type { Socket } from "node:net";
 import type { Reply } from "../../../src/http/reply.ts";
 import type { FullCode } from "../../../src/types/error.ts";
-import { deferred } from "../../../src/util/deferred.ts";
 import { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
 import { backgroundClock } from "../../timeout-clocks.ts";
 import { endedEarly } from "./stream-request.ts";
@@ -26,7 +25,7 @@ let filler = Buffer.alloc(0);
 export class ArrivingBody {
   readonly length: number;
   readonly #socket: Socket;
-  readonly #whole = deferred<Uint8Array | null>();
+  readonly #whole = Promise.withResolvers<Uint8Array | null>();
   #timeout: ProgressTimeout;
   /** What came with the head, until the body is read or dropped. */
   #start: Buffer | null;

@@ -1,6 +1,5 @@
 // Keeps the writes of one key in order while no single connection does. A client that gives up a write may write the
 // key again. If that write overtook the first, the older value would win.
-import { deferred } from "../../util/deferred.ts";
 
 /** With this many subjects, the next write follows all of them and stands for them. That keeps the search short. */
 const SUBJECTS_MAX = 64;
@@ -31,7 +30,7 @@ export class WriteOrder {
     const subject = released.size < SUBJECTS_MAX ? ownSubject : "";
     const before = this.#before(subject);
     const ready = before.length === 0 ? null : Promise.all(before);
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     if (subject === "") released.clear();
     released.set(subject, promise);
     const leave = (): void => {

@@ -12,7 +12,6 @@ import { noLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
-import { deferred, type Deferred } from "../../util/deferred.ts";
 import { type Blocking, confirmAfterWait } from "./blocking-queries.ts";
 
 /** The path on which a follower asks the leader for a read index. */
@@ -145,7 +144,7 @@ export class FollowerReads {
 }
 
 /** The reads that share one call. It resolves to whether the store has reached the read index. */
-type Batch = Deferred<boolean>;
+type Batch = PromiseWithResolvers<boolean>;
 
 /** Fetches read indexes. A read that arrives after a call was sent waits for the next call. */
 class ReadIndexes {
@@ -168,7 +167,7 @@ class ReadIndexes {
   /** See `FollowerReads.isCurrent`. */
   reached(): Promise<boolean> {
     if (this.#waiting !== null) return this.#waiting.promise;
-    const batch: Batch = deferred();
+    const batch: Batch = Promise.withResolvers();
     this.#waiting = batch;
     if (this.#underWay.size === 0) void Promise.resolve().then(() => this.#send());
     else this.#timer = this.#host.timers.at(this.#sentMs + GATHER_MS, () => void this.#send());

@@ -2,7 +2,6 @@
 // HTTP port of its own, and is reached only through the proxy of `proconsul ui`.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import type { Fetch } from "../../../cli/io.ts";
-import { deferred } from "../../../util/deferred.ts";
 import { servePage } from "../../page/commands/page-proxy.ts";
 import { openArchive } from "./archive-flags.ts";
 import { replayAsked } from "./replay.ts";
@@ -19,7 +18,7 @@ export async function openBackup(call: Invocation): Promise<number> {
   const opened = await openArchive(call, call.args[0]);
   const { datacenter } = opened.archive;
   const { store } = await replayAsked(call, opened);
-  const agent = deferred<(request: Request) => Promise<Response>>();
+  const agent = Promise.withResolvers<(request: Request) => Promise<Response>>();
   const fetch: Fetch = async (url, init) => (await agent.promise)(new Request(url, init));
   const page = await servePage(io, { address: "http://127.0.0.1", datacenter, fetch }, http, "http-port");
   call.print(`Serving it read-only. Press Ctrl-C to stop. This link signs in one browser, once:

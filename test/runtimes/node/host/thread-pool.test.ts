@@ -6,7 +6,6 @@ import { test } from "node:test";
 import { diskSpace } from "../../../../runtimes/node/host/disk-space.ts";
 import { diskShares, onDisk, poolThreads } from "../../../../runtimes/node/host/thread-pool.ts";
 import { openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
-import { deferred } from "../../../../src/util/deferred.ts";
 import { eventually, HUNG_MS, temporaryDir } from "../../../support/eventually.ts";
 import { root } from "../../../support/suites.ts";
 import { SMALL } from "../storage/log-fixture.ts";
@@ -15,7 +14,7 @@ import { entry } from "../storage/log-model.ts";
 test("disk work takes at most half of a pool, goes in order, and passes its turn on after a failure", async () => {
   for (const [threads, share] of Object.entries({ 1: 1, 2: 1, 3: 1, 4: 2, 8: 4, 32: 4 })) {
     const { disk } = diskShares(Number(threads));
-    const stall = deferred<void>();
+    const stall = Promise.withResolvers<void>();
     const started: number[] = [];
     const all = [0, 1, 2, 3, 4, 5].map((n) =>
       disk(async () => {
@@ -43,7 +42,7 @@ test("a hung archive leaves the data directory a turn", async () => {
 test("while all turns are taken, the log goes on, and so do questions about space", { timeout: HUNG_MS }, async () => {
   const dir = temporaryDir();
   const before = await eventually("the space is known", () => diskSpace(dir.path));
-  const stall = deferred<void>();
+  const stall = Promise.withResolvers<void>();
   for (let n = 0; n < poolThreads(); n++) void onDisk(() => stall.promise);
   const log = await openLogStore(dir.path, SMALL);
   try {
