@@ -4,13 +4,7 @@ import { RETRY_AFTER } from "../src/http/error-replies.ts";
 import { endlessReply, isEndless, type Reply, stopTextOf, textReply } from "../src/http/reply.ts";
 import type { HttpRequest } from "../src/http/request.ts";
 import { ERROR_HEADER } from "../src/types/error.ts";
-import {
-  BUSY_TEXT,
-  type Handle,
-  type HttpListener,
-  type HttpListenerOptions,
-  listenHttpOnSockets,
-} from "./node/http.ts";
+import { BUSY_TEXT, type Handle, type HttpListener, type HttpListenerOptions, listenHttp } from "./node/http.ts";
 import { isHeartbeat } from "./node/http/heartbeats.ts";
 import { isWrite } from "./node/sockets/connection.ts";
 import { UNAWAITED_MAX } from "./node/sockets/connection-limits.ts";
@@ -32,13 +26,8 @@ export class HeldRequests {
     this.max = max;
   }
 
-  /** The held requests of all clients. */
-  get count(): number {
-    return this.#count;
-  }
-
   /** The 429 for a client that is at its limit, or else null. Heartbeats have as many places again. */
-  refusal(request: HttpRequest): Reply | null {
+  #refusal(request: HttpRequest): Reply | null {
     const { max } = this;
     // Reading the address can cost system calls.
     if (max === 0 || this.#count < max) return null;
@@ -48,11 +37,8 @@ export class HeldRequests {
     return textReply(429, BUSY_TEXT, [...RETRY_AFTER, ERROR_HEADER, "rate-limited"]);
   }
 
-  /**
-   * Counts a request until its reply is complete or its client is gone.
-   * @param released called once, when it no longer counts
-   */
-  hold(request: HttpRequest, answer: Reply | Promise<Reply>, released?: () => void): Reply | Promise<Reply> {
+  /** Counts a request until its reply is complete or its client is gone. */
+  #hold(request: HttpRequest, answer: Reply | Promise<Reply>): Reply | Promise<Reply> {
     let isHeld = true;
     this.#count += 1;
     let freePlace = this.#takePlace(request.remoteAddress);
@@ -72,7 +58,6 @@ export class HeldRequests {
       this.#count -= 1;
       forget?.();
       freePlace();
-      released?.();
     };
     // The agent never answers an abandoned blocking query. This is only a hint, so a half-closed client gets its reply.
     if (request.method === "GET") request.onGone(release, true);
@@ -91,8 +76,8 @@ export class HeldRequests {
   /** Puts the limit in front of `handle`. */
   guard(handle: Handle): Handle {
     return (request) => {
-      const answer = this.refusal(request) ?? handle(request);
-      return isWhole(answer) ? answer : this.hold(request, answer);
+      const answer = this.#refusal(request) ?? handle(request);
+      return isWhole(answer) ? answer : this.#hold(request, answer);
     };
   }
 
@@ -110,7 +95,7 @@ export class HeldRequests {
 }
 
 /** True for a reply that can be written at once. */
-export const isWhole = (answer: Reply | Promise<Reply>): answer is Reply & { body: string | Chunk | null } =>
+const isWhole = (answer: Reply | Promise<Reply>): boolean =>
   !(answer instanceof Promise || answer.body instanceof ReadableStream);
 
 /** The same stream. Calls `ended` when it ends, fails or is cancelled. */
@@ -140,9 +125,9 @@ function watched(body: ReadableStream<Chunk>, ended: () => void): ReadableStream
   );
 }
 
-/** Like `listenHttpOnSockets`, but limits a client's held requests instead of its connections. */
+/** Like `listenHttp`, but limits a client's held requests instead of its connections. */
 export async function listenWithHeldLimit(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
   const held = new HeldRequests(options.connectionsPerClientMax, options.report);
-  const listener = await listenHttpOnSockets(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
+  const listener = await listenHttp(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
   return { ...listener, limit: (max) => void (held.max = max) };
 }

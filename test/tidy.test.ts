@@ -473,13 +473,12 @@ test("the Bun and Deno folders have the required files, and only files that Node
 
 test("in runtimes/node, only workarounds.ts asks which runtime runs it", () => {
   const asks =
-    /"(?:Bun|Deno|Node)"|"(?:bun|deno)"|\b(?:Bun|Deno)\??[.:]\w|[{,] (?:Bun|Deno)\b[?,:]? ?[}{]|typeof (?:Bun|Deno)\b|process\.(?:versions|release|isBun)|navigator|RUNTIME_NAME|needsNewerBun/;
+    /"(?:Bun|Deno|Node)"|"(?:bun|deno)"|\b(?:Bun|Deno)\??[.:]\w|[{,] (?:Bun|Deno)\b[?,:]? ?[}{]|typeof (?:Bun|Deno)\b|process\.(?:versions|release|isBun)|navigator|RUNTIME_NAME/;
   // These only put the runtime's name or version into a text, or call its API in code that a fact has chosen.
   const onlyNames: Record<string, RegExp> = {
     "agent-instance.ts": /^ *name: "node" \| "bun" \| "deno";$/,
     "cli/import-module.ts": /\$\{process\.versions\.node\}/,
     "host/facts.ts": /RUNTIME_NAME\.toLowerCase|\$\{process\.versions\[name\]\}/,
-    "old-bun.ts": /needsNewerBun\(.*BUN_WITH_SOCKET_HANDOVER\)/,
     "tls/certificate-self-test.ts": /\$\{RUNTIME_NAME\}/,
     "tls/deno-relay.ts": /= Deno\.createHttpClient\(/,
   };

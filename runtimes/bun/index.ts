@@ -1,6 +1,5 @@
 // `proconsul/bun`: everything an agent needs on Bun. The platform, stores and configuration are shared with Node.
 import { type EmbeddedAgent, embed, type EmbedOptions } from "../node/embed.ts";
-import { addCompressionStreams } from "./compression.ts";
 import { runtime } from "./runtime.ts";
 
 export * from "../node/shared-exports.ts";
@@ -10,7 +9,4 @@ export { main } from "./main.ts";
 export { httpPeers, listenPeers } from "./peers.ts";
 
 /** Starts an agent inside this program. @throws OperationalError that explains the problem and the fix */
-export async function startAgent(options: EmbedOptions): Promise<EmbeddedAgent> {
-  await addCompressionStreams();
-  return embed(options, runtime);
-}
+export const startAgent = (options: EmbedOptions): Promise<EmbeddedAgent> => embed(options, runtime);

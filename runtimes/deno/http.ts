@@ -2,7 +2,7 @@
 // connection limit, and does not answer a client that has closed its sending side.
 import { listenWithHeldLimit } from "../held-requests.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { listenHttpOnSockets, needsSockets } from "../node/http.ts";
+import { countsConnections, listenHttp as listenWithConnectionLimit } from "../node/http.ts";
 
 const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|localhost)$/;
 
@@ -11,6 +11,6 @@ export function listenHttp(handle: Handle, options: HttpListenerOptions): Promis
   const { address, connectionsPerClientMax, room } = options;
   // A client on loopback may open any number of connections, unless it could exhaust the descriptors.
   const isTight = room !== undefined && room.complaint(connectionsPerClientMax) !== null;
-  const isLenient = LOOPBACK.test(address) && !isTight && !needsSockets(options);
-  return (isLenient ? listenWithHeldLimit : listenHttpOnSockets)(handle, options);
+  const isLenient = LOOPBACK.test(address) && !isTight && !countsConnections(options);
+  return (isLenient ? listenWithHeldLimit : listenWithConnectionLimit)(handle, options);
 }

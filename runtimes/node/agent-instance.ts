@@ -39,7 +39,6 @@ import { removePid, writePid } from "./host/pid-file.ts";
 import { onDisk } from "./host/thread-pool.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./telemetry/log-output.ts";
-import { oldBunWarnings, refuseTlsOnOldBun } from "./old-bun.ts";
 import type { PeerHandle } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import type { LimitOptions } from "./sockets/connection-limits.ts";
@@ -56,7 +55,6 @@ import { setAsideIfAsked } from "./storage/set-aside.ts";
 import { textFiles, type TextFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { upgradeCheck } from "./upgrade-check.ts";
-import { SERVERS_IGNORE_HANDED_SOCKETS } from "./workarounds.ts";
 
 /** The parts that differ between runtimes. */
 export interface Runtime {
@@ -169,7 +167,6 @@ export class AgentInstance {
   async start(registrations?: Blobs): Promise<RunningAgent> {
     const { sink } = this;
     const { backupStore, tool } = this.#options;
-    refuseTlsOnOldBun(this.#config, this.#options.isAlone);
     // Throws if it is malformed.
     statedLimit();
     const read = (path: string): Promise<string | null> => onDisk(() => readFile(path, "utf8")).catch(() => null);
@@ -401,7 +398,7 @@ export class AgentInstance {
 
   async #listenToPeers(handle: PeerHandle, config: AgentConfig): Promise<void> {
     const peer = this.#fence?.incoming(handle, () => this.#running?.agent) ?? handle;
-    const max = SERVERS_IGNORE_HANDED_SOCKETS ? 0 : config.limits.rpcMaxConnsPerClient;
+    const max = config.limits.rpcMaxConnsPerClient;
     const limit = max > 0 ? { perClientMax: serverPortLimit(max, () => this.#running?.agent) } : {};
     const refuses = (start: Uint8Array): boolean => this.#running?.agent.encryption.refuses(start) === true;
     const at = { address: reachable(config.bindAddress, config), port: config.ports.server, refuses, ...limit };
@@ -448,7 +445,6 @@ export class AgentInstance {
     this.#warn(running, read.warnings, read.config);
     this.#tlsPaths = tlsPaths(read.config);
     try {
-      refuseTlsOnOldBun(read.config, this.#options.isAlone);
       refuseEnablingTls(this.#config, read.config);
       const isFenced = isLoopbackOnly(this.#config, running.agent.encryption.enabled, read.config);
       // That could cut a cluster apart, which only a start can tell.
@@ -473,7 +469,7 @@ export class AgentInstance {
     const complaint = this.#room.complaint(config.limits.httpMaxConnsPerClient);
     const exposure = exposureWarning(agent.config, agent.encryption.enabled, config);
     const warnings = [...ofFiles, complaint, exposure, remoteExecWarning(agent.config)].filter((line) => line !== null);
-    warnings.push(...oldBunWarnings(config), ...idleSettingWarnings(config));
+    warnings.push(...idleSettingWarnings(config));
     for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
     this.#warnings = warnings;
   }

@@ -13,7 +13,7 @@ import { tlsOptions } from "./cli/tls.ts";
 import { httpCall, readReply } from "./http/client.ts";
 import { readableError } from "./file-error.ts";
 import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
-import { RESENDS_FROM_SHARED_POOL, RESENDS_ON_BROKEN_CONNECTION } from "./workarounds.ts";
+import { RESENDS_ON_BROKEN_CONNECTION } from "./workarounds.ts";
 
 /** The others describe the connection, or are set by the agent that the client asked. */
 const KEPT_HEADERS =
@@ -48,8 +48,8 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
   let single: RequestOptions | undefined;
   return async ({ method, target, body }, token, signal, progress) => {
     const headers = token === "" ? {} : { "x-consul-token": token };
-    const resends = RESENDS_ON_BROKEN_CONNECTION || RESENDS_FROM_SHARED_POOL;
-    const connection = resends && method !== "GET" ? (single ??= connect(false)) : (reused ??= connect(true));
+    const isSingle = RESENDS_ON_BROKEN_CONNECTION && method !== "GET";
+    const connection = isSingle ? (single ??= connect(false)) : (reused ??= connect(true));
     try {
       const reply = await httpCall({
         ...connection,

@@ -1,5 +1,5 @@
-// The HTTP listener on `node:http`, for Node and for other runtimes when they have nothing better. It writes replies
-// straight to the socket, because creating a `Request` and a `Response` would cost more than answering.
+// The HTTP listener of Node, Bun and Deno. It writes replies straight to the socket, because creating a `Request` and a
+// `Response` would cost more than answering.
 import type { Socket } from "node:net";
 import type { HeaderRoom } from "../../src/http/body-budget.ts";
 import type { Reply } from "../../src/http/reply.ts";
@@ -70,7 +70,7 @@ export const BUSY_TEXT = "Your IP is issuing too many concurrent connections, pl
 
 const BUSY = lastWords("429 Too Many Requests\r\nRetry-After: 1", BUSY_TEXT);
 /** The reply when the agent is running out of descriptors. */
-export const FULL_TEXT = "This agent has no room for more connections: its limit of open files is reached\n";
+const FULL_TEXT = "This agent has no room for more connections: its limit of open files is reached\n";
 const FULL = lastWords("503 Service Unavailable", FULL_TEXT);
 const RULES = { from: "client", setting: HTTP_LIMIT, explains: true } as const;
 /** The status for a malformed request, by parser error code. */
@@ -101,11 +101,8 @@ export const listenHttpWithTls = (
   tls: TlsAcceptor,
 ): Promise<HttpListener> => listenWith(handle, options, true, tls);
 
-/** The name under which Bun and Deno import `listenHttp`, beside their own. */
-export const listenHttpOnSockets: typeof listenHttp = (handle, options) => listenHttp(handle, options);
-
-/** Whether the options ask for something that the native servers of Bun and Deno cannot do. */
-export const needsSockets = ({ unix, writeTimeoutMs = 0 }: HttpListenerOptions): boolean =>
+/** True for a Unix socket, or with a write timeout. Then every runtime limits a client's connections, as Node does. */
+export const countsConnections = ({ unix, writeTimeoutMs = 0 }: HttpListenerOptions): boolean =>
   unix !== undefined || writeTimeoutMs > 0;
 
 /** @param takesPlain whether `PlainConnection` serves simple requests, bypassing `node:http` */

@@ -8,38 +8,12 @@
 //
 // This file imports no agent code and no `node:` module, so that any command can load it cheaply. It must also
 // load without `process`, because `proconsul/testing` reaches it in workerd.
-import { needsNewerBun } from "../unsupported-runtime.ts";
 
 const isBun = "Bun" in globalThis;
 const isDeno = "Deno" in globalThis;
 
 /** For messages, and for nothing else. */
 export const RUNTIME_NAME: "Node" | "Bun" | "Deno" = isDeno ? "Deno" : isBun ? "Bun" : "Node";
-
-// Ended by a release
-
-/** The first Bun whose servers can take over a socket. */
-export const BUN_WITH_SOCKET_HANDOVER = "1.4";
-const isOldBun = isBun && needsNewerBun("", BUN_WITH_SOCKET_HANDOVER) !== null;
-
-/**
- * The servers of `node:tls`, `node:http` and `node:http2` ignore a socket that is handed to them. old-bun.ts refuses
- * what needs that, agent-instance.ts drops the limit on connections, and bun/peers.ts listens with `Bun.serve`.
- * Ends with Bun 1.4.
- */
-export const SERVERS_IGNORE_HANDED_SOCKETS: boolean = isOldBun;
-
-/**
- * With raw TLS sockets, the process stalls or crashes under many checks (seen on Bun 1.2). checks/http-transport.ts and
- * checks/http2-transport.ts use the runtime's own clients instead. Ends with Bun 1.4.
- */
-export const RAW_TLS_SOCKETS_STALL: boolean = isOldBun;
-
-/**
- * `node:http` is built on `fetch`, which sends a request again if a reused connection breaks. cli/fetch.ts and
- * consul-transport.ts ask for no reuse, which Bun 1.2.0 ignores. Ends with Bun 1.4.
- */
-export const RESENDS_FROM_SHARED_POOL: boolean = isOldBun;
 
 // Certificates
 
@@ -102,10 +76,10 @@ export const HAS_FIXED_TLS_PROTOCOLS: boolean = isDeno;
 export const LACKS_TLS_SECURITY_LEVELS: boolean = isBun;
 
 /**
- * A TLS client takes neither `secureOptions` nor `ecdhCurve`, so checks/check-tls.ts sets neither. On Bun it ends with
- * 1.4. Present in Deno 2.9.6. Try checks/odd-servers.node.test.ts.
+ * A TLS client takes neither `secureOptions` nor `ecdhCurve`, so checks/check-tls.ts sets neither.
+ * Present in Deno 2.9.6. Try checks/odd-servers.node.test.ts.
  */
-export const LACKS_TLS_CLIENT_OPTIONS: boolean = isDeno || isOldBun;
+export const LACKS_TLS_CLIENT_OPTIONS: boolean = isDeno;
 
 /**
  * A TLS client does not offer the curve P-521 by default, as Go's does. checks/check-tls.ts lists the curves.

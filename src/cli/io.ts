@@ -140,9 +140,6 @@ export interface CliIo {
    */
   checkCertificates?(config: AgentConfig): Promise<string[]>;
 
-  /** Returns warnings about settings that this runtime is too old for. @throws OperationalError if one is refused. */
-  checkRuntime?(config: AgentConfig): Promise<string[]>;
-
   /** Says why an agent on this machine could never run a check, or returns null. */
   checkRefusal?(spec: CheckSpec): Promise<string | null>;
 

@@ -1,4 +1,4 @@
-// Adapts a web `Request` to `HttpRequest`. Used by Bun, Deno, Workers, browsers and any caller of `agent.fetch`.
+// Adapts a web `Request` to `HttpRequest`. Used by Workers, browsers and any caller of `agent.fetch`.
 import { onAbort } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";

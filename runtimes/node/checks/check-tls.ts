@@ -10,7 +10,7 @@ export type CheckTlsOptions = (check: CheckTls, hostname: string) => ConnectionO
 
 /**
  * Adds what Go's client takes and the runtimes do not: a server from before RFC 5746, and on Bun the curve P-521. Deno
- * and an old Bun have neither option.
+ * has neither option.
  */
 export function withGoCompatibility(options: ConnectionOptions): ConnectionOptions {
   if (LACKS_TLS_CLIENT_OPTIONS) return options;

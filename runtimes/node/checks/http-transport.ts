@@ -6,11 +6,9 @@ import type { HttpProbe, HttpProbeAnswer, HttpProbeRequest } from "../../../src/
 import { type CheckTlsOptions, checkTlsOptions, withGoCompatibility } from "./check-tls.ts";
 import { connectFor, type Incoming, type OutgoingRequest, outgoing, sendHttp1 } from "./http1-request.ts";
 import { sendHttp2 } from "./http2-request.ts";
-import { sendOnOldBun } from "./old-bun-requests.ts";
 import { ProbeReply } from "./probe-reply.ts";
 import { type EnvironmentVariables, proxyFor } from "./proxy-environment.ts";
 import { originOf, type RequestTarget, spellingsOf, tidiedTarget, writtenTarget } from "./request-target.ts";
-import { RAW_TLS_SOCKETS_STALL } from "../workarounds.ts";
 
 /** The statuses with which servers of HTTP/2 turn down HTTP/1.1. */
 const WRONG_PROTOCOL = new Set([400, 403, 421, 426, 505]);
@@ -28,7 +26,6 @@ export function httpProbeBy(
     const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
     const optionsOf = asked.withoutAgentTls ? checkTlsOptions : tlsOptions;
     const tls = target.isSecure ? { ...optionsOf(asked, target.host), ...trusted } : {};
-    if (RAW_TLS_SOCKETS_STALL) return new ProbeReply(await sendOnOldBun(request, tls), request);
     if (target.isSecure && asked.isCheck)
       return new ProbeReply(await inEitherProtocol(request, withGoCompatibility(tls)), request);
     return new ProbeReply(await sendHttp1(await connectFor(request, tls), request), request);

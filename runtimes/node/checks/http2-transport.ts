@@ -7,10 +7,8 @@ import { builtin } from "../builtin.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { dialCheck } from "./check-dial.ts";
 import { type CheckTlsOptions, checkTlsOptions, withGoCompatibility } from "./check-tls.ts";
-import { sessionOnOldBun } from "./old-bun-requests.ts";
 import { originOf } from "./request-target.ts";
 import { portNamed } from "./service-ports.ts";
-import { RAW_TLS_SOCKETS_STALL } from "../workarounds.ts";
 
 /** Longer responses are rejected, as by gRPC's clients. */
 const BODY_BYTES_MAX = (4 << 20) + 5;
@@ -63,13 +61,8 @@ async function withSession<T>(
   const secured = tls === null ? undefined : withGoCompatibility(tlsOptions(tls, host));
   const url = originOf({ isSecure: tls !== null, host, port: place.port });
   const { connect } = await builtin("http2");
-  const socket = RAW_TLS_SOCKETS_STALL
-    ? null
-    : await dialCheck({ ...place, host }, secured && { ...secured, ALPNProtocols: ["h2"] }, signal);
-  const session =
-    socket === null
-      ? await sessionOnOldBun(url, host, secured, signal)
-      : connect(url, { ...HTTP2_LIMITS, createConnection: () => socket });
+  const socket = await dialCheck({ ...place, host }, secured && { ...secured, ALPNProtocols: ["h2"] }, signal);
+  const session = connect(url, { ...HTTP2_LIMITS, createConnection: () => socket });
   surviveGoaway(session);
   try {
     return await new Promise<T>((resolve, reject) => {
@@ -78,11 +71,11 @@ async function withSession<T>(
       // There may be several errors.
       session.on("error", reject);
       session.on("close", () => reject(new Error("the connection was closed before the answer")));
-      const connected = socket === null ? Promise.resolve() : new Promise((done) => session.once("connect", done));
+      const connected = new Promise((done) => session.once("connect", done));
       connected.then(() => use(session, resolve, reject)).catch(reject);
     });
   } finally {
     session.destroy();
-    socket?.destroy();
+    socket.destroy();
   }
 }

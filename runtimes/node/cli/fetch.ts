@@ -8,7 +8,7 @@ import { pipeline, Readable } from "node:stream";
 import type { Fetch, Sent, CliTransportOptions } from "../../../src/cli/io.ts";
 import { LOOPBACK, UNREF } from "../../../src/client/call-fetch.ts";
 import type { BodyUpload } from "../http/upload.ts";
-import { RESENDS_FROM_SHARED_POOL, RESENDS_ON_BROKEN_CONNECTION } from "../workarounds.ts";
+import { RESENDS_ON_BROKEN_CONNECTION } from "../workarounds.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
@@ -39,7 +39,6 @@ export function cliFetch(options: CliTransportOptions, secure?: Promise<Open>): 
     if (zips) headers.set("accept-encoding", "gzip");
     let url = new URL(address);
     const open = await (url.protocol === "https:" ? (secure ??= openSecure(options)) : openPlain());
-    if (RESENDS_FROM_SHARED_POOL) headers.set("connection", "close");
     const settings = {
       method: init.method ?? "GET",
       headers: Object.fromEntries(headers.entries()),

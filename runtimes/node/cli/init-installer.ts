@@ -13,7 +13,6 @@ import { addressesOf } from "../lookup/look-up.ts";
 import { configFiles, machineInfo } from "../config/files.ts";
 import { dial } from "../peers/dialler.ts";
 import { readableError } from "../file-error.ts";
-import { refuseOnOldBun } from "../old-bun.ts";
 import { NodeTls } from "../tls/agent-tls.ts";
 import { sentChain } from "../tls/deno-chain.ts";
 
@@ -21,13 +20,8 @@ import { sentChain } from "../tls/deno-chain.ts";
 const HANDSHAKE_MS = 15_000;
 const PARENT_MODE = 0o755;
 
-/** The installer of this process. @throws OperationalError if the runtime could not run the agent that it sets up. */
-export function nodeInstaller(): Installer {
-  refuseOnOldBun("A secure datacenter");
-  return installer();
-}
-
-const installer = (): Installer => ({
+/** The installer of this process. */
+export const nodeInstaller = (): Installer => ({
   ...machineInfo(),
   absolute: (path) => resolve(path),
   makeDir: (path, mode) => naming(path, () => makeDir(path, mode)),

@@ -91,7 +91,6 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
       const { certificateWarnings } = await import("../tls/certificate-self-test.ts");
       return certificateWarnings(new Certificates(config).state);
     },
-    checkRuntime: async (config) => (await import("../old-bun.ts")).checkOldBun(config),
     checkRefusal: async (spec) => (await import("../checks/system-checks.ts")).checkRefusal(spec),
     memoryAgent: async (datacenter) => (await import("../../testing/memory-agent.ts")).startMemoryAgent(datacenter),
     runAgent,

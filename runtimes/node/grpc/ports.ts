@@ -10,7 +10,6 @@ import { joinHostPort } from "../../../src/util/ip-address.ts";
 import { ConnectionLimit } from "../sockets/connection-limits.ts";
 import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";
 import { HTTP_LIMIT, limitReport } from "../sockets/limit-report.ts";
-import { refuseOnOldBun } from "../old-bun.ts";
 import { type Listener, listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
 import type { NodeTls } from "../tls/agent-tls.ts";
 import type { GrpcCalls } from "./calls.ts";
@@ -91,7 +90,6 @@ export class GrpcPorts {
         if (this.#listeners.delete(at)) say("warn", `${setting} is now closed, because of the new TLS settings`);
         await listener?.close();
       } else {
-        refuseOnOldBun("gRPC");
         const tls = port === "grpcTls" ? await this.#loadTls() : null;
         if (listener === undefined) {
           this.#listeners.set(at, await this.#listen(at, tls?.grpcAcceptor() ?? withoutHandshake));

@@ -8,7 +8,7 @@ import { requirePace } from "./body-pace.ts";
 import { callBodies } from "./call-body.ts";
 import { ConnectionLimit, type LimitOptions } from "../sockets/connection-limits.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
-import { HTTP_IGNORES_TCP_KEEP_ALIVE, SERVERS_IGNORE_HANDED_SOCKETS } from "../workarounds.ts";
+import { HTTP_IGNORES_TCP_KEEP_ALIVE } from "../workarounds.ts";
 
 /**
  * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
@@ -34,18 +34,15 @@ export interface CallListenerOptions extends LimitOptions {
   /** The most connections from this address; 0 for no limit. */
   perClientMax?: (address: string) => number;
   security?: CallSecurity | undefined;
-  /** Returns false for a new connection that must be closed. Bun before 1.4 ignores it. */
+  /** Returns false for a new connection that must be closed. */
   admit?(socket: Socket): boolean;
   /** True if the agent refuses every call that begins with these bytes. The rest of such a call is not kept. */
   refuses?: (start: Uint8Array) => boolean;
 }
 
-/** Bun's `node:http` ignores keep-alive on the connections that it accepts itself. */
-const NEEDS_SOCKETS = HTTP_IGNORES_TCP_KEEP_ALIVE && !SERVERS_IGNORE_HANDED_SOCKETS;
-
 /** True if `node:net` will own the port, and hand its connections to the HTTP server. */
 const isHandedSockets = ({ security, admit, perClientMax }: CallListenerOptions): boolean =>
-  NEEDS_SOCKETS || security !== undefined || admit !== undefined || perClientMax !== undefined;
+  HTTP_IGNORES_TCP_KEEP_ALIVE || security !== undefined || admit !== undefined || perClientMax !== undefined;
 
 /** How long a port waits for its callers. */
 export interface CallTimeouts {
@@ -90,8 +87,6 @@ export async function openCallListener(
     backlog: BACKLOG,
     tls: security?.accept ?? (isHandedSockets(options) ? withoutHandshake : undefined),
     admit: (socket) => {
-      // Old Bun's `node:http` never reports a close, so the count would grow until the port refused everyone.
-      if (SERVERS_IGNORE_HANDED_SOCKETS) return;
       if (admit === undefined || admit(socket)) limit.admit(socket);
       else socket.destroy();
     },

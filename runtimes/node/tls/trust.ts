@@ -63,12 +63,11 @@ const rootsOf = ({ ca }: ConnectionOptions): X509Certificate[] =>
  * @param open resolves when the handshake is complete
  * @throws the first attempt's error.
  */
-export async function openTrusted<T extends { destroy(): unknown }>(
+export async function openTrusted(
   options: ConnectionOptions,
   host: string,
-  open: (options: ConnectionOptions) => Promise<T>,
-  socketOf: (opened: T) => TLSSocket = (opened) => opened as unknown as TLSSocket,
-): Promise<T> {
+  open: (options: ConnectionOptions) => Promise<TLSSocket>,
+): Promise<TLSSocket> {
   // Deno rejects an empty server name.
   const { servername, ...unnamed } = options;
   // In a tunnel, Bun would compare the certificate of an IP address with another name.
@@ -82,14 +81,13 @@ export async function openTrusted<T extends { destroy(): unknown }>(
     // An unknown self-signed certificate is too common to be worth a second connection.
     if (!mayBeUnusual(code) || (code === "DEPTH_ZERO_SELF_SIGNED_CERT" && options.ca === undefined)) throw error;
     const { isUnusualButValid } = await import("./unusual-chain.ts");
-    const opened = await open({ ...trusting, rejectUnauthorized: false }).catch(() => null);
-    if (opened === null) throw error;
-    const socket = socketOf(opened);
+    const socket = await open({ ...trusting, rejectUnauthorized: false }).catch(() => null);
+    if (socket === null) throw error;
     const refusal = isUnusualButValid(socket, rootsOf(options), "server")
       ? checkName(host, socket.getPeerCertificate())
       : error;
-    if (refusal === undefined) return opened;
-    opened.destroy();
+    if (refusal === undefined) return socket;
+    socket.destroy();
     throw refusal;
   }
 }

@@ -71,7 +71,6 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   warnings.push(...(await checkStart(call.io, result.config)));
   // With this flag, the files may be meant for another machine.
   const isForHere = !call.flags.bool("skip-certificates");
-  if (isForHere) warnings.push(...((await call.io.checkRuntime?.(result.config)) ?? []));
   if (isForHere && tlsSettingInUse(result.config) !== null)
     warnings.push(...((await call.io.checkCertificates?.(result.config)) ?? []));
   return [...warnings, ...result.warnings, ...idleSettingWarnings(result.config)];

@@ -1,15 +1,14 @@
 // Each runtime's listeners tell a request that its client has left, even if it asks only afterwards.
 import { test } from "node:test";
-import { listenHttpOnSockets, listenNodeHttp } from "../../../runtimes/node/http.ts";
+import { listenHttp, listenNodeHttp } from "../../../runtimes/node/http.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { BEFORE_IDLE_MS } from "../../support/eventually.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
 
 const LISTENERS: Record<string, typeof listenNodeHttp> = {
-  "the fast path": listenHttpOnSockets,
+  "the fast path": listenHttp,
   "node:http": listenNodeHttp,
 };
-if ("Bun" in globalThis) LISTENERS["Bun.serve"] = (await import("../../../runtimes/bun/http.ts")).listenNative;
 if ("Deno" in globalThis) LISTENERS["Deno's listener"] = (await import("../../../runtimes/deno/http.ts")).listenHttp;
 
 /** Agents on Bun do not use its node:http. */

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { listenHttpOnSockets } from "../../../../runtimes/node/http.ts";
+import { listenHttp } from "../../../../runtimes/node/http.ts";
 import { textReply } from "../../../../src/http/reply.ts";
 
 test("a long binary body arrives unchanged", async () => {
   const body = Buffer.from(Uint32Array.from({ length: 100_000 }, (_, at) => at).buffer);
-  const listener = await listenHttpOnSockets(
+  const listener = await listenHttp(
     async (request) => textReply(200, body.equals(await request.body(body.length)) ? "same" : "different"),
     { address: "127.0.0.1", port: 0, connectionsPerClientMax: 10 },
   );

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { connect } from "node:net";
 import { test, type TestContext } from "node:test";
 import { listenWithHeldLimit } from "../../../../runtimes/held-requests.ts";
-import { type Handle, listenHttpOnSockets } from "../../../../runtimes/node/http.ts";
+import { type Handle, listenHttp } from "../../../../runtimes/node/http.ts";
 import { errorReply } from "../../../../src/http/error-replies.ts";
 import { textReply } from "../../../../src/http/reply.ts";
 import { abandoned } from "../../../../src/rpc/admission/caller.ts";
@@ -14,7 +14,7 @@ import { requestBytes } from "../../../support/raw-http.ts";
 const BODY = randomBytes(450_000).toString("hex");
 const put = (target: string, headers: string[] = []) => requestBytes("PUT", target, BODY, headers);
 
-async function listening(t: TestContext, handle: Handle, max = 0, listen = listenHttpOnSockets) {
+async function listening(t: TestContext, handle: Handle, max = 0, listen = listenHttp) {
   const listener = await listen(handle, { address: "127.0.0.1", port: 0, connectionsPerClientMax: max });
   t.after(() => listener.close());
   return (bytes: string) => {
@@ -69,7 +69,7 @@ for (const [parser, headers] of Object.entries({ "fast path": [], "node:http": [
     await client.got(/noticed$/);
   });
 
-for (const listen of [listenHttpOnSockets, listenWithHeldLimit])
+for (const listen of [listenHttp, listenWithHeldLimit])
   test(`${listen.name}: only heartbeats get through while an address is at its limit`, async (t) => {
     const ran: string[] = [];
     const handle: Handle = async (request) => {

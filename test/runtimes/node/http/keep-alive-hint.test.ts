@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { listenHttpOnSockets } from "../../../../runtimes/node/http.ts";
+import { listenHttp } from "../../../../runtimes/node/http.ts";
 import { textReply } from "../../../../src/http/reply.ts";
 import { requestBytes } from "../../../support/raw-http.ts";
 
 test("both parsers keep a connection, and send no Keep-Alive header", async () => {
   const options = { address: "127.0.0.1", port: 0, connectionsPerClientMax: 0 };
-  const listener = await listenHttpOnSockets(() => textReply(200, "ok"), options);
+  const listener = await listenHttp(() => textReply(200, "ok"), options);
   try {
     for (const headers of [[], ["TE: trailers"]]) {
       const socket = connect(listener.port, "127.0.0.1");

@@ -4,17 +4,17 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { listenWithHeldLimit } from "../../../../runtimes/held-requests.ts";
-import { listenHttpOnSockets } from "../../../../runtimes/node/http.ts";
+import { listenHttp } from "../../../../runtimes/node/http.ts";
 import { UNAWAITED_MAX } from "../../../../runtimes/node/sockets/connection-limits.ts";
 import { textReply } from "../../../../src/http/reply.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { requestBytes } from "../../../support/raw-http.ts";
 
 const LIMIT = 200;
-const LISTENERS = { connections: listenHttpOnSockets, "held requests": listenWithHeldLimit };
+const LISTENERS = { connections: listenHttp, "held requests": listenWithHeldLimit };
 
 /** A listener that answers nothing until `answer` is called, like an agent with a slow disk. */
-async function stalled(t: TestContext, listen: typeof listenHttpOnSockets, connectionsPerClientMax: number) {
+async function stalled(t: TestContext, listen: typeof listenHttp, connectionsPerClientMax: number) {
   const seen = { ran: 0, hungUp: 0, refused: 0, answered: 0 };
   let gate = Promise.withResolvers<void>();
   const listener = await listen(
@@ -78,7 +78,7 @@ for (const [counted, listen] of Object.entries(LISTENERS)) {
 }
 
 test("a read keeps its place after a half-close", async (t) => {
-  const { seen, send } = await stalled(t, listenHttpOnSockets, 1);
+  const { seen, send } = await stalled(t, listenHttp, 1);
   await send(requestBytes("GET", "/a"));
   await eventually("its input has ended", () => seen.hungUp === 1);
   await send(requestBytes("GET", "/a"));

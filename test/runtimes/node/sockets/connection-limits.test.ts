@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { listenDnsTcp } from "../../../../runtimes/node/dns/tcp.ts";
 import { surviveGoaway } from "../../../../runtimes/node/grpc/deno-goaway.ts";
-import { BUSY_TEXT, type Handle, listenHttpOnSockets } from "../../../../runtimes/node/http.ts";
+import { BUSY_TEXT, type Handle, listenHttp } from "../../../../runtimes/node/http.ts";
 import { listenPeers } from "../../../../runtimes/node/peers.ts";
 import { endlessReply, textReply } from "../../../../src/http/reply.ts";
 import { BEFORE_IDLE_MS, eventually, HUNG_MS } from "../../../support/eventually.ts";
@@ -62,7 +62,7 @@ async function listening(t: TestContext, kind: string, connectionsPerClientMax: 
   const path = `${dir}/${sockets++}.sock`;
   const unix = kind === "Unix socket" ? { unix: { path, user: "", group: "", mode: "" } } : {};
   const options = { ...LOCAL, ...unix, connectionsPerClientMax, headersTimeoutMs: HUNG_MS, report };
-  const port = await portOf(kind === "HTTPS" ? tls.listenHttps(handle, options) : listenHttpOnSockets(handle, options));
+  const port = await portOf(kind === "HTTPS" ? tls.listenHttps(handle, options) : listenHttp(handle, options));
   return (allowHalfOpen = false) =>
     clientOf(t, port === 0 ? connect({ path, allowHalfOpen }) : dial(port, kind === "HTTPS", allowHalfOpen));
 }
