@@ -3,20 +3,20 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test, type TestContext } from "node:test";
-import { type Handle, listenHttp } from "../../../runtimes/node/http.ts";
+import { type Handle, listenHttp as listenOnNode } from "../../../runtimes/node/http.ts";
 import { reply } from "../../../src/http/reply.ts";
 import { BEFORE_IDLE_MS, HUNG_MS } from "../../support/eventually.ts";
 import { exchange, requestBytes } from "../../support/raw-http.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
 const { listenHttp } = await import(`../../../runtimes/${runtime}/http.ts`);
-const LISTENERS: Record<string, typeof listenHttp> = {
+const LISTENERS: Record<string, typeof listenOnNode> = {
   "the agent's listener": listenHttp,
-  "the fast path": listenHttp,
+  "the fast path": listenOnNode,
 };
 const LIMIT = { timeout: BEFORE_IDLE_MS };
 
-async function serve(t: TestContext, listen: typeof listenHttp, handle: Handle, more = {}): Promise<number> {
+async function serve(t: TestContext, listen: typeof listenOnNode, handle: Handle, more = {}): Promise<number> {
   const listener = await listen(handle, { address: "127.0.0.1", port: 0, connectionsPerClientMax: 0, ...more });
   t.after(() => listener.close());
   return listener.port;
@@ -88,7 +88,7 @@ for (const [name, listen] of Object.entries(LISTENERS)) {
 for (const isStream of [false, true])
   test(`long work goes on for a client that has half-closed: ${isStream ? "a stream" : "a text"}`, LIMIT, async (t) => {
     const done = Promise.withResolvers<void>();
-    const port = await serve(t, listenHttp, async (request) => {
+    const port = await serve(t, listenOnNode, async (request) => {
       let status = 200;
       request.onGone(() => (status = 400), true);
       await done.promise;
