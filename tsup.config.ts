@@ -7,10 +7,11 @@ import { loadedAfter } from "./scripts/loaded-after.ts";
 const shared: Options = {
   format: "esm",
   platform: "node",
-  target: "node22",
+  // Browsers load the library too, and not all of them have `using`, which came later.
+  target: "es2025",
   outDir: "dist",
   sourcemap: false,
-  // Old versions of Deno find built-in modules only by their prefix.
+  // Bundlers for Workers and browsers know built-in modules only by their prefix.
   removeNodeProtocol: false,
   // Less text starts sooner. Names stay, so that stack traces can be read.
   minifySyntax: true,

@@ -20,7 +20,7 @@ await build({
   bundle: true,
   packages: "external",
   format: "cjs",
-  target: "node20",
+  target: "node26",
   // Jest refuses `import()`.
   supported: { "dynamic-import": false },
   logLevel: "warning",

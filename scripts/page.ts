@@ -32,7 +32,7 @@ export async function buildPage(): Promise<string[]> {
     bundle: true,
     minify: true,
     format: "esm",
-    target: "es2023",
+    target: "es2025",
     // Calls of `createElement` are shorter than those of the automatic runtime, which the tsconfig names for the types.
     tsconfigRaw: {},
     jsxFactory: "createElement",

@@ -1,5 +1,5 @@
 // Finishes an install. From git, it creates dist/. In a clone, it adds the packages of tools/.
-// It is JavaScript because an old Node must read it, and because Node refuses TypeScript in node_modules.
+// It is JavaScript because Node refuses TypeScript in node_modules.
 //
 // It runs as "postprepare", which npm and Bun run in an install from git. npm never runs "prepare" for a packed
 // archive either, but warns about it to everybody who installs one.
@@ -8,7 +8,7 @@
 import { execFileSync, execSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { sep } from "node:path";
-import { isOldNode, NODE_PACKAGE } from "./setup.mjs";
+import { refuseOldRuntime } from "./setup.mjs";
 
 const { env } = process;
 const { npm_execpath: manager = "", npm_command: command } = env;
@@ -25,8 +25,9 @@ function prepare() {
   if (wantsTools && /npm-cli/.test(manager) && (command === "ci" || command === "install")) installTools();
 }
 
-/** With musl, Deno's installer fails, and the Node of tools/ would hide the system's although it cannot start. */
+/** With musl, Deno's installer fails. */
 function installTools() {
+  refuseOldRuntime();
   if (process.platform !== "linux" || process.report.getReport().header.glibcVersionRuntime !== undefined)
     return install("--workspaces --include-workspace-root");
   console.error("The tests' tools need glibc, so they are left out. You can still run, build and pack Proconsul.");
@@ -41,7 +42,7 @@ function lockedVersion(name) {
 /** npm is about to pack its own clone, where it has installed what the build needs. */
 function buildForNpm() {
   if (existsSync("dist")) return;
-  if (isOldNode()) install(`--ignore-scripts ${NODE_PACKAGE}@${lockedVersion("node")}`);
+  refuseOldRuntime();
   execSync("npm run build", { stdio: "inherit" });
 }
 

@@ -4,8 +4,5 @@ import type { SpawnOptions } from "node:child_process";
 /** Installs the packages that a fresh clone lacks. If that fails, it prints why and exits with 1. */
 export function setUp(): void;
 
-/** The package that has Node's executable for this system. */
-export const NODE_PACKAGE: string;
-
 /** Makes an empty folder ask for these versions. Returns the arguments of `spawn` for this runtime's installer. */
 export function prepareInstall(cwd: string, dependencies: Record<string, string>): [string, string[], SpawnOptions];

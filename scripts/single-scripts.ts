@@ -24,7 +24,7 @@ async function buildScript(name: string): Promise<void> {
     bundle: true,
     format: "cjs",
     platform: "node",
-    target: "node22",
+    target: "node26",
     banner: { js: '(function(require,loaderImport,loaderUrl){"use strict";const module={};' },
     footer: { js: "return module.exports})" },
     supported: { "dynamic-import": false },

@@ -29,7 +29,7 @@ const OPTIONS: BuildOptions = {
   splitting: true,
   minify: true,
   format: "esm",
-  target: "es2024",
+  target: "es2025",
   conditions: ["workerd", "worker", "browser"],
   external: ["cloudflare:*"],
   define: { PROCONSUL_COMMIT: JSON.stringify(buildCommit()) },

@@ -33,7 +33,7 @@ const START_MS_MAX = 30_000;
 
 /** The command that runs a TypeScript file on a runtime. */
 export const RUN: Readonly<Record<string, string[]>> = {
-  node: [bin("node")],
+  node: [process.execPath],
   bun: [bin("bun")],
   deno: [bin("deno"), "run", "-A"],
 };
@@ -78,7 +78,7 @@ async function until(url: string, child: ChildProcess, ready: (text: string) => 
 /** Creates a P-256 certificate in `folder`, and returns the settings that serve it. */
 async function prepareTls(folder: string, hasDns: boolean): Promise<TlsPorts & { settings: object }> {
   for (const line of ["tls ca create", "tls cert create -server"])
-    execFileSync(bin("node"), [join(root, "runtimes/cli.ts"), ...line.split(" ")], { cwd: folder, stdio: "pipe" });
+    execFileSync(process.execPath, [join(root, "runtimes/cli.ts"), ...line.split(" ")], { cwd: folder, stdio: "pipe" });
   const [https, dns] = await Promise.all([freePort(), freePort()]);
   const name = join(folder, "dc1-server-consul-0");
   const settings = {

@@ -38,7 +38,7 @@ async function start(): Promise<{ child: ChildProcess; base: string; ms: number 
   const began = performance.now();
   const run = flags.runtime === "deno" ? ["run", "-A"] : [];
   const child = spawn(
-    join(root, "node_modules", ".bin", flags.runtime),
+    flags.runtime === "node" ? process.execPath : join(root, "node_modules", ".bin", flags.runtime),
     [
       ...run,
       join(root, "agent.ts"),

@@ -46,7 +46,7 @@ export function describedOperations(components: Components): Described[] {
   const program = ts.createProgram([path], {
     strict: true,
     types: [],
-    lib: ["lib.es2023.d.ts"],
+    lib: ["lib.es2025.d.ts"],
     module: ts.ModuleKind.Preserve,
   });
   const checker = program.getTypeChecker();

@@ -9,6 +9,7 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { RUNTIMES, startAgent } from "../support/process.ts";
+import { runtimeProgram } from "../support/runtime-program.ts";
 import { findChromium } from "../system/client-runtimes/chromium.ts";
 import { ATTEMPTS, browserAt, GATEWAY, whatPasses } from "./rebound-page.ts";
 
@@ -66,8 +67,7 @@ test("curl and the fetch of each runtime may use any name, also for a range", as
     process.exit(0);
   })()`;
   for (const runtime of RUNTIMES) {
-    const program = join(import.meta.dirname, "../../node_modules/.bin", runtime);
-    const { stdout } = await run(program, [runtime === "deno" ? "eval" : "-e", script]);
+    const { stdout } = await run(runtimeProgram(runtime), [runtime === "deno" ? "eval" : "-e", script]);
     assert.equal(stdout, "200\n200\n200\n", runtime);
   }
   const curl = ["-fsS", "--compressed", "--range", "0-", "-H", "Host: any.example", `${agent.base}/v1/kv/a`];

@@ -2,11 +2,11 @@
 // file again in a terminal, with disruptive variables set.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { test } from "node:test";
 import "./environment.ts";
+import { runtimeProgram } from "./runtime-program.ts";
 
-const node = fileURLToPath(new URL("../../node_modules/.bin/node", import.meta.url));
+const node = runtimeProgram("node");
 
 test("programs started by tests inherit no colour, agent or proxy settings", () => {
   const program = `console.log(8500, true, Object.keys(process.env).filter((name) => /^CONSUL_|_PROXY$|^npm_config_json/i.test(name)))`;

@@ -1,10 +1,16 @@
-// Finds the project's own copies of Node, Bun and Deno.
+// Finds the machine's Node, and the project's own copies of Bun and Deno.
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { root } from "./suites.ts";
 
 /** On Windows, node_modules/.bin has only scripts, which need a shell. */
-const ON_WINDOWS = { node: "node/bin/node.exe", bun: "bun/bin/bun.exe", deno: "deno/deno.exe" };
+const ON_WINDOWS = { bun: "bun/bin/bun.exe", deno: "deno/deno.exe" };
+
+let node = process.versions.bun || process.versions.deno ? undefined : process.execPath;
 
 /** The path of a runtime's executable. */
-export const runtimeProgram = (runtime: keyof typeof ON_WINDOWS): string =>
-  join(root, "node_modules", process.platform === "win32" ? ON_WINDOWS[runtime] : `.bin/${runtime}`);
+export function runtimeProgram(runtime: "node" | "bun" | "deno"): string {
+  if (runtime === "node")
+    return (node ??= execFileSync("node", ["-p", "process.execPath"], { encoding: "utf8" }).trim());
+  return join(root, "node_modules", process.platform === "win32" ? ON_WINDOWS[runtime] : `.bin/${runtime}`);
+}

@@ -28,7 +28,7 @@ test(
     const records = temporaryDir();
     t.after(() => records.remove());
     const { NODE_TEST_CONTEXT: _, NO_COLOR: __, ...inherited } = process.env;
-    const command = `node_modules/.bin/node test/run.ts --records ${records.path} --suite programs ${FILES.join(" ")}`;
+    const command = `${process.execPath} test/run.ts --records ${records.path} --suite programs ${FILES.join(" ")}`;
     const { status, stdout } = spawnSync("script", ["-qec", command, "/dev/null"], {
       cwd: root,
       env: { ...inherited, ...SHELL },

@@ -16,7 +16,7 @@ import type { Step } from "./scenario.ts";
 export type RuntimeName = "node" | "bun" | "deno";
 export const RUNTIMES: readonly RuntimeName[] = ["node", "bun", "deno"];
 
-/** The command that runs a JavaScript or TypeScript file on the project's copy of a runtime. */
+/** The command that runs a JavaScript or TypeScript file on a runtime. */
 export function runtimeCommand(runtime: RuntimeName): string[] {
   const program = runtimeProgram(runtime);
   return runtime === "deno" ? [program, "run", "-A"] : [program];

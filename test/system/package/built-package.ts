@@ -37,7 +37,7 @@ export async function runProgram(
   cwd: string,
   more: Record<string, string> = {},
 ): Promise<Ran> {
-  // Use the project's Node rather than the system's.
+  // Bun, Deno and the compiler are the project's.
   const PATH = join(root, "node_modules/.bin") + delimiter + process.env.PATH;
   const env = { ...process.env, PATH, ...more };
   try {

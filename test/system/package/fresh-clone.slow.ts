@@ -14,8 +14,7 @@ import { oldRuntime } from "./old-runtime.ts";
 /** Catches a download of the development tools. Caches hold the registry's metadata, so they have no fixed size. */
 const INSTALLED_MB_MAX = 40;
 const which = (name) => realpathSync(execFileSync("sh", ["-c", `command -v ${name}`], { encoding: "utf8" }).trim());
-/** The size of a folder, apart from a newer Node. */
-const du = (flags, path) => Number.parseInt(execFileSync("du", [flags, "--exclude=node-linux-*", path]).toString());
+const du = (flags, path) => Number.parseInt(execFileSync("du", [flags, path]).toString());
 const megabytes = (path) => du("-sm", path);
 
 describe("a fresh clone", () => {
@@ -29,8 +28,8 @@ describe("a fresh clone", () => {
     if (runtime === "bun") return { bun: realpathSync(join(root, "node_modules/.bin/bun")) };
     if (runtime === "deno") return { deno: join(root, "node_modules/deno/deno") };
     const others = { npm: which("npm"), sh: which("sh") };
-    if (runtime === "node 26") return { ...others, node: realpathSync(join(root, "node_modules/.bin/node")) };
-    const [node] = await oldRuntime("node", { "node 20": "20.19.0", "node 22.18": "22.18.0" }[runtime]);
+    if (runtime === "node 26") return { ...others, node: process.execPath };
+    const [node] = await oldRuntime("node", runtime.slice("node ".length));
     return { ...others, node };
   }
 
@@ -50,8 +49,6 @@ describe("a fresh clone", () => {
     ["bun", "bun run agent"],
     ["deno", "deno run -A agent.ts"],
     ["deno", "deno task agent"],
-    ["node 20", "npm run agent"],
-    ["node 22.18", "npm run agent"],
     ["node 26", "npm run agent"],
   ];
   for (const [runtime, command] of ways)
@@ -112,6 +109,8 @@ describe("a fresh clone", () => {
   const refusals = [
     ["deno", "deno run agent.ts", /^Requires read access .* `deno run -A`[^\n]*\n$/],
     ["deno", "deno run --allow-read agent.ts", /^Requires write access .* `deno run -A`[^\n]*\n$/],
+    ["node 20.19.0", "npm run --silent agent", /^Proconsul needs Node 26 or later, and this is Node 20[^\n]*\n$/],
+    ["node 20.19.0", "npm run --silent archive", /^Proconsul needs Node 26 or later[^\n]*\n$/],
     ["bun", "BUN_CONFIG_REGISTRY=http://127.0.0.1:1 bun agent.ts", /Cannot install[^]*Check the network[^\n]*\n$/],
   ];
   for (const [runtime, command, expected] of refusals)

@@ -2,12 +2,13 @@
 // page work, and npm fetches none of the tests' tools.
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import tools from "../../../tools/package.json" with { type: "json" };
 import { temporaryDir } from "../../support/process.ts";
 import { runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
-import { makeRepository, succeed } from "./built-package.ts";
+import { makeRepository, runProgram, succeed } from "./built-package.ts";
+import { oldRuntime } from "./old-runtime.ts";
 
 /** The packages of tools/ that npm has put into this cache. */
 async function toolsIn(cache: string): Promise<string[]> {
@@ -67,4 +68,12 @@ console.log(typeof createClient, typeof createAgent);`;
         assert.ok(existsSync(join(path, "node_modules/proconsul", file)), file);
       await checkPage([...runtimeCommand(runtime), join(path, "node_modules/proconsul/dist/cli.js")]);
     });
+
+  test("package: on an older Node, `npm install` from a git URL names the version that it needs", async () => {
+    const [node] = await oldRuntime("node", "20.19.0");
+    const PATH = dirname(node) + delimiter + process.env.PATH;
+    const { code, err } = await runProgram([...ways[0].words, address], emptyFolder("old"), { PATH });
+    assert.equal(code, 1);
+    assert.match(err, /Proconsul needs Node 26 or later, and this is Node 20\.19\.0\./);
+  });
 });

@@ -1,14 +1,13 @@
 // The package beside an app's own Hono, and without any. These tests download Hono, as a user does.
 import assert from "node:assert/strict";
 import { existsSync, globSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { join } from "node:path";
 import { test } from "node:test";
 import { startAgentProcess } from "../conformance/agent-process.ts";
-import { type BuiltPackage, runProgram, succeed } from "./built-package.ts";
-import { oldRuntime } from "./old-runtime.ts";
+import { type BuiltPackage, succeed } from "./built-package.ts";
 
 /** The first version and a recent one of Hono 4, and the one that the project uses. */
-export const HONO = { early: "4.0.0", 4: "4.13.28", 5: "5.0.6" } as const;
+export const HONO = { early: "4.0.0", 4: "4.13.28", 5: "5.0.10" } as const;
 const INSTALL = {
   npm: ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline"],
   bun: ["bun", "add"],
@@ -84,14 +83,5 @@ export function honoVersionTests(built: () => BuiltPackage): void {
       console.log(await client.kv.put("a", "b"));
       process.exit();`;
     assert.equal(await succeed(["node", "--input-type=module", "-e", program], project), "true\n");
-  });
-
-  test("package: on Node 20, which Hono 5 refuses, a strict install takes Hono 4 without a warning", async () => {
-    const project = emptyProject(built());
-    const node = await oldRuntime("node", "20.19.0");
-    const PATH = dirname(node[0]!) + delimiter + process.env.PATH;
-    const { code, err } = await runProgram([...INSTALL.npm, "--engine-strict", built().archive], project, { PATH });
-    assert.deepEqual([code, err], [0, ""]);
-    assert.match(copiesOfHono(project).join(), /^4\.[\d.]+$/);
   });
 }

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, realpathSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { root } from "../../support/suites.ts";
+import { runtimeProgram } from "../../support/runtime-program.ts";
 import { succeed } from "./built-package.ts";
 import { pinnedPackage } from "./old-runtime.ts";
 
@@ -48,7 +48,7 @@ export async function userMachine(home: string, installers: readonly Installer[]
   // Programs are copied, because the user may be unable to reach the project and root's cache.
   for (const name of new Set(["node", ...installers] as const)) {
     if (name === "node" || name === "bun") {
-      cpSync(realpathSync(join(root, "node_modules/.bin", name)), join(bin, name));
+      cpSync(realpathSync(runtimeProgram(name)), join(bin, name));
       continue;
     }
     const [, , programs] = PINNED[name];

@@ -87,7 +87,7 @@ function packageJson(name: string, proconsul: string): string {
       apply: "proconsul apply infra",
     },
     dependencies: { proconsul },
-    devDependencies: { wrangler: "^4.164.0" },
+    devDependencies: { wrangler: "^4.180.0" },
     // npm and Bun each have a list of the install scripts that may run. Bun needs ours for a package from git.
     allowScripts: { esbuild: true, workerd: true },
     trustedDependencies: ["esbuild", "proconsul", "workerd"],
@@ -164,7 +164,7 @@ test("the datacenter keeps a key, and refuses a client without the secret", asyn
 
 const readme = (name: string): string => `# ${name}
 
-A Proconsul datacenter on Cloudflare Workers. Wrangler needs Node 22.19 or later.
+A Proconsul datacenter on Cloudflare Workers. Wrangler and the tests need Node 26 or later.
 
 \`\`\`sh
 npm install           # or pnpm, yarn or bun

@@ -12,6 +12,7 @@ import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import { splitAddress } from "../../../../src/check/probe-outcome.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import type { Http2Place } from "../../../../src/platform.ts";
+import { runtimeProgram } from "../../../support/runtime-program.ts";
 
 const http2Probe = http2ProbeBy();
 const skip = { tlsServerName: "", tlsSkipVerify: true };
@@ -24,7 +25,7 @@ let deaf: Server;
 
 before(async () => {
   const file = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
-  servers = spawn(file("node_modules/.bin/node"), [file("test/support/http2-server.ts")], {
+  servers = spawn(runtimeProgram("node"), [file("test/support/http2-server.ts")], {
     stdio: ["pipe", "pipe", "inherit"],
   });
   const [ports] = (await once(servers.stdout as Readable, "data")) as [Uint8Array];
