@@ -29,7 +29,7 @@ export async function callAws(
   const unsigned = { method: "POST", url: new URL(url), bodyHash, region, service, headers, atMs: host.wall() };
   const bundle = host.env["AWS_CA_BUNDLE"];
   const tls = bundle ? { ca: await readRequired(host, bundle) } : {};
-  return fetchText(host, { url, body, tls, headers: keys === null ? headers : signedHeaders(keys, unsigned) });
+  return fetchText(host, { url, body, tls, headers: keys === null ? headers : await signedHeaders(keys, unsigned) });
 }
 
 /** Opens a session with the instance metadata service. Returns a reader for paths below `/latest/`. */

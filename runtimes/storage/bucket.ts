@@ -74,7 +74,7 @@ function bucketAt(
       const own = await signedPartsOf(request);
       const headers = async (isProbe: boolean): Promise<Record<string, string>> => {
         const parts = isProbe ? await signedPartsOf({ method: "HEAD" }) : own;
-        return signedHeaders(await keys(), { ...parts, url, region, atMs: Date.now() });
+        return await signedHeaders(await keys(), { ...parts, url, region, atMs: Date.now() });
       };
       // A signature holds for one URL only.
       return await send(sender, { url, followsRedirects: false, headers }, request);

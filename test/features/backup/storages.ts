@@ -84,7 +84,7 @@ async function s3(dir: string, { address, enter } = LOOPBACK): Promise<Storage> 
   const url = new URL(`http://${address}:${ports[0]}/backups`);
   return launch(enter, "weed", words, dir, `s3://backups/consul?endpoint=${url.origin}`, async () => {
     const request = { method: "PUT", url, bodyHash: "UNSIGNED-PAYLOAD", region: "us-east-1", atMs: Date.now() };
-    await (await fetch(url, { method: "PUT", headers: signedHeaders(KEYS, request) })).text();
+    await (await fetch(url, { method: "PUT", headers: await signedHeaders(KEYS, request) })).text();
   });
 }
 

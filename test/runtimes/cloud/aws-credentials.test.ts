@@ -99,22 +99,24 @@ test("the AWS profile's region is not read from a nested setting", async () => {
   assert.equal(await configuredRegion(mockCloud(config("[default]\nregion = a\ns3 =\n  region = b"))), "a");
 });
 
-test("AWS request signatures match the examples in the S3 documentation", () => {
-  const sign = (path: string, headers = {}) =>
-    signedHeaders(
-      { accessKeyId: "id", secretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY" },
-      {
-        method: "GET",
-        url: new URL(path, "https://examplebucket.s3.amazonaws.com"),
-        headers,
-        region: "us-east-1",
-        atMs: Date.parse("2013-05-24"),
-        bodyHash: "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
-      },
+test("AWS request signatures match the examples in the S3 documentation", async () => {
+  const sign = async (path: string, headers = {}) =>
+    (
+      await signedHeaders(
+        { accessKeyId: "id", secretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY" },
+        {
+          method: "GET",
+          url: new URL(path, "https://examplebucket.s3.amazonaws.com"),
+          headers,
+          region: "us-east-1",
+          atMs: Date.parse("2013-05-24"),
+          bodyHash: "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
+        },
+      )
     ).authorization?.slice(-64);
-  assert.equal(sign("/?prefix=J&max-keys=2"), "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
+  assert.equal(await sign("/?prefix=J&max-keys=2"), "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
   assert.equal(
-    sign("/test.txt", { Range: "bytes=0-9" }),
+    await sign("/test.txt", { Range: "bytes=0-9" }),
     "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41",
   );
 });
