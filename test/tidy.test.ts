@@ -70,7 +70,7 @@ const AGENT_ORDER: readonly string[] = [
 const IN_TYPE_CYCLES_MAX = 8;
 /** The only packages that src uses, and where. */
 const PACKAGES: Record<string, readonly string[]> = {
-  "@bufbuild/protobuf": ["features"],
+  "@bufbuild/protobuf": ["check", "features"],
   "@noble/hashes": ORDER,
   "@peculiar/asn1-csr": ["features"],
   "@peculiar/asn1-ecc": ["features"],

@@ -1,30 +1,26 @@
 // A minimal client for the gRPC health checking protocol (https://grpc.io/docs/guides/health-checking/). A message
 // consists of a compression flag byte, a 4-byte length and a protobuf body.
-import { concat, utf8 } from "../util/bytes.ts";
+import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { concat } from "../util/bytes.ts";
 import type { CheckOutcome } from "./alias.ts";
 
 /** The path of the gRPC method. */
 export const HEALTH_METHOD = "/grpc.health.v1.Health/Check";
 
 const HEAD_BYTES = 5;
-/** Protobuf tags. Each message has one field: a string in the request, and a number in the response. */
-const SERVICE_FIELD = 0x0a;
-const STATUS_FIELD = 0x08;
+/** Each message has one field: the service in the request, and the status in the response. */
+const FIELD = 1;
 const SERVING = 1;
 const STATUSES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
 
 /** Encodes a health request for `service`. An empty name checks the whole server. */
 export function healthRequest(service: string): Uint8Array {
-  const name = utf8(service);
-  const field = name.length === 0 ? [] : [SERVICE_FIELD, ...varint(name.length)];
-  const length = field.length + name.length;
+  const writer = new BinaryWriter();
+  if (service !== "") writer.tag(FIELD, WireType.LengthDelimited).string(service);
+  const message = writer.finish();
   const head = new Uint8Array(HEAD_BYTES);
-  new DataView(head.buffer).setUint32(1, length);
-  return concat([head, Uint8Array.from(field), name]);
-}
-
-function varint(value: number): number[] {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)];
+  new DataView(head.buffer).setUint32(1, message.length);
+  return concat([head, message]);
 }
 
 /**
@@ -42,28 +38,24 @@ export function healthOutcome(
   if (code === undefined) return failed(`no gRPC server: HTTP status ${http}`);
   if (code !== "0") return failed(`error ${code}${message === "" ? "" : `: ${message}`}`);
   const status = statusIn(body);
+  if (status === null) return failed("the reply is not valid protobuf");
   if (status !== SERVING) return failed(STATUSES[status] ?? `status ${status}`);
   return { status: "passing", output: `gRPC check ${target}: success` };
 }
 
-/** Finds the status among any other fields. Protobuf omits it if it is zero. */
-function statusIn(body: Uint8Array): number {
-  let at = HEAD_BYTES;
-  const number = (): number => {
-    let value = 0;
-    for (let shift = 0, byte = 0x80; byte >= 0x80 && shift < 70; shift += 7) {
-      byte = body[at++] ?? 0;
-      value += (byte & 0x7f) * 2 ** shift;
-    }
-    return value;
-  };
+/** Finds the status among any other fields of the first message. Protobuf omits it if it is zero. Null if malformed. */
+function statusIn(body: Uint8Array): number | null {
+  const length = body.subarray(1, HEAD_BYTES).reduce((sum, byte) => sum * 256 + byte, 0);
+  const reader = new BinaryReader(body.subarray(HEAD_BYTES, HEAD_BYTES + length));
   let status = 0;
-  // A second message starts with a zero, which is no tag.
-  for (let tag = number(); tag !== 0; tag = number()) {
-    const type = tag % 8;
-    const value = type === 0 || type === 2 ? number() : 0;
-    if (tag === STATUS_FIELD) status = value;
-    at += [0, 8, value, 0, 0, 4][type] ?? body.length;
+  try {
+    while (reader.pos < reader.len) {
+      const [field, type] = reader.tag();
+      if (field === FIELD && type === WireType.Varint) status = reader.int32();
+      else reader.skip(type, field);
+    }
+  } catch {
+    return null;
   }
   return status;
 }

@@ -1,6 +1,7 @@
 // Writes profiles in the format that `go tool pprof` reads, a gzipped Protocol Buffers message. The field numbers are
 // those of https://github.com/google/pprof/blob/main/proto/profile.proto.
 import { gzipSync } from "node:zlib";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
 /** A function in a stack, as the inspector describes it. Lines count from 0. */
 export interface StackFrame {
@@ -20,6 +21,8 @@ export type ValueType = readonly [type: string, unit: string];
 
 const PROFILE = { sampleType: 1, sample: 2, mapping: 3, location: 4, function: 5, string: 6, time: 9, duration: 10 };
 const MAPPING_ID = 1;
+/** `finish` empties it, so all fields share its buffer. */
+const writer = new BinaryWriter();
 
 /** Encodes a profile that ends now. */
 export function encodeProfile(
@@ -48,7 +51,7 @@ export function encodeProfile(
       const file = string(url.replace(/^file:\/\//, ""));
       fields.push(nested(PROFILE.function, int(1, id), int(2, name), int(4, file), int(5, line)));
       fields.push(nested(PROFILE.location, int(1, id), int(2, MAPPING_ID), nested(4, int(1, id), int(2, line))));
-      locations.set(key, varint(id));
+      locations.set(key, writer.uint32(id).finish());
     }
     return locations.get(key) as Uint8Array;
   };
@@ -62,16 +65,11 @@ export function encodeProfile(
   return new Uint8Array(gzipSync(Buffer.concat(fields)));
 }
 
-function varint(value: number): Uint8Array {
-  const bytes: number[] = [];
-  let rest = BigInt.asUintN(64, BigInt(Math.round(value)));
-  for (; rest > 0x7fn; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
-  return Uint8Array.of(...bytes, Number(rest));
-}
+const int = (field: number, value: number): Uint8Array =>
+  new BinaryWriter()
+    .tag(field, WireType.Varint)
+    .int64(BigInt(Math.round(value)))
+    .finish();
 
-const int = (field: number, value: number): Uint8Array => Uint8Array.of(field << 3, ...varint(value));
-
-function nested(field: number, ...parts: Uint8Array[]): Uint8Array {
-  const content = Buffer.concat(parts);
-  return Buffer.concat([Uint8Array.of((field << 3) | 2), varint(content.length), content]);
-}
+const nested = (field: number, ...parts: Uint8Array[]): Uint8Array =>
+  writer.tag(field, WireType.LengthDelimited).bytes(Buffer.concat(parts)).finish();
