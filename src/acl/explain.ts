@@ -100,8 +100,7 @@ function rulesFor(targets: ReadonlySet<string>, policy: ParsedPolicy): RulesByTa
   for (const rule of policy) {
     const target = targetOf(rule);
     if (!targets.has(target)) continue;
-    const byRank = byTarget.get(target) ?? new Map<number, Rule>();
-    if (!byRank.has(rule.rank)) byTarget.set(target, byRank.set(rule.rank, rule));
+    byTarget.getOrInsertComputed(target, () => new Map()).getOrInsert(rule.rank, rule);
   }
   return byTarget;
 }

@@ -37,9 +37,8 @@ function serviceIdentities(
       throw refused(`${subject} cannot specify a list of datacenters on a local token`);
     if (!isIdentityName(ServiceName)) throw refused(`${subject} has an invalid name. ${IDENTITY_NAME_HINT}`);
     // Consul merges the datacenter lists, so an empty list (all datacenters) plus "dc1" gives only "dc1".
-    const joined = byName.get(ServiceName) ?? new Set();
+    const joined = byName.getOrInsertComputed(ServiceName, () => new Set());
     for (const datacenter of Datacenters ?? []) joined.add(datacenter);
-    byName.set(ServiceName, joined);
   }
   return Array.from(byName, ([ServiceName, datacenters]) => ({ ServiceName, ...limitedTo([...datacenters].sort()) }));
 }

@@ -1,5 +1,5 @@
 // Masks passwords and query values in a check's output, which everyone who may read the service can see.
-import { text, wellFormed } from "../util/bytes.ts";
+import { text } from "../util/bytes.ts";
 import { hideQueries } from "../util/hide-queries.ts";
 import type { CheckSpec } from "./spec.ts";
 
@@ -23,9 +23,11 @@ function spellingsOf(part: string): string[] {
   const decoded = part.replace(/(?:%[\da-f]{2})+/gi, (bytes) =>
     text(Uint8Array.from(bytes.split("%").slice(1), (byte) => Number.parseInt(byte, 16))),
   );
-  const sent = wellFormed(part).replace(/[^!#-&(-;=?-~]+|'/g, (run) => encodeURIComponent(run).replaceAll("'", "%27"));
+  const sent = part
+    .toWellFormed()
+    .replace(/[^!#-&(-;=?-~]+|'/g, (run) => encodeURIComponent(run).replaceAll("'", "%27"));
   const forms = [part, decoded, sent].flatMap((each) => [each, JSON.stringify(each).slice(1, -1)]);
-  return [...forms, ...[part, sent].map((each) => encodeURIComponent(wellFormed(each)))];
+  return [...forms, ...[part, sent].map((each) => encodeURIComponent(each.toWellFormed()))];
 }
 
 /** Masks the values of the URL's own query, which may have spaces and quotes, and may be echoed without the URL. */

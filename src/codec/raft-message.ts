@@ -38,12 +38,7 @@ const made = new WeakMap<AppendEntries, Pieces>();
  */
 export function messagePieces(message: Message): Pieces {
   if (message.type !== "append-entries" || message.entries.length === 0) return encodeNew(message);
-  let bytes = made.get(message);
-  if (bytes === undefined) {
-    bytes = encodeNew(message);
-    made.set(message, bytes);
-  }
-  return bytes;
+  return made.getOrInsertComputed(message, encodeNew);
 }
 
 /** The same in one piece. */

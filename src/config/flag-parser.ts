@@ -184,7 +184,7 @@ export function usageText(header: string, specs: readonly FlagSpec[]): string {
   const groups = new Map<string, FlagSpec[]>();
   for (const spec of specs) {
     const group = spec.group ?? "Command Options";
-    groups.set(group, [...(groups.get(group) ?? []), spec]);
+    groups.getOrInsert(group, []).push(spec);
   }
   // A command's own options come after the shared ones.
   const titles = [...groups.keys()].sort((a, b) => Number(a === "Command Options") - Number(b === "Command Options"));

@@ -95,8 +95,7 @@ export class CoordinateClient {
 
   /** The median of recent samples, so that one slow reply has no effect. */
   #filter(name: string, rttS: number): number {
-    const samples = this.#samples.get(name) ?? [];
-    this.#samples.set(name, samples);
+    const samples = this.#samples.getOrInsert(name, []);
     samples.push(rttS);
     if (samples.length > FILTER_SAMPLES) samples.shift();
     return samples.toSorted((a, b) => a - b)[samples.length >> 1] as number;

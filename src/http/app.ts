@@ -292,9 +292,8 @@ interface PathRoutes {
 function byPath(rows: readonly RouteRow[]): Map<string, PathRoutes> {
   const paths = new Map<string, PathRoutes>();
   for (const row of rows) {
-    const routes = paths.get(row.path) ?? { path: row.path, methods: new Map(), serve: null };
+    const routes = paths.getOrInsertComputed(row.path, (path) => ({ path, methods: new Map(), serve: null }));
     routes.methods.set(row.method, row);
-    paths.set(row.path, routes);
   }
   return paths;
 }

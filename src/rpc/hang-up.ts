@@ -25,8 +25,7 @@ export function hangUp(
   id: RequestId,
   send: (ids: RequestId[]) => Promise<unknown>,
 ): void {
-  const byServer = unsent.get(client) ?? new Map<string, RequestId[]>();
-  unsent.set(client, byServer);
+  const byServer = unsent.getOrInsertComputed(client, () => new Map());
   if (byServer.get(peer.address)?.push(id) !== undefined) return;
   const ids = [id];
   byServer.set(peer.address, ids);

@@ -7,7 +7,7 @@ import type { Tables } from "./tables.ts";
 const TESTS = new Map<string, ((tables: Tables, name: string) => boolean)[]>();
 for (const table of TABLES) {
   for (const [kind, exists] of Object.entries(table.topicExists ?? {})) {
-    TESTS.set(kind, [...(TESTS.get(kind) ?? []), (tables, name) => exists(tables.open(table), name)]);
+    TESTS.getOrInsert(kind, []).push((tables, name) => exists(tables.open(table), name));
   }
 }
 

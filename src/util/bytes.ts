@@ -23,11 +23,6 @@ export function text(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** Replaces lone surrogates, which UTF-8 cannot represent, with U+FFFD. */
-export function wellFormed(text: string): string {
-  return decoder.decode(encoder.encode(text));
-}
-
 /** True if the bytes are valid UTF-8. */
 export function isUtf8(bytes: Uint8Array): boolean {
   try {

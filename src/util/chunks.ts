@@ -13,9 +13,7 @@ export async function* slicesOf(chunks: Chunks, bytesMax: number): AsyncGenerato
 
 /** Reads a stream to its end. */
 export async function gathered(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const all: Uint8Array[] = [];
-  for await (const chunk of chunks) all.push(chunk);
-  return concat(all);
+  return concat(await Array.fromAsync(chunks));
 }
 
 /** Like `gathered`, but ends the stream and returns null as soon as it exceeds `bytesMax`. */

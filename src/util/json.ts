@@ -5,7 +5,6 @@
 // `in`. Use Object.keys, or util/decode-json, whose user-keyed maps inherit nothing.
 
 import { encodeBase64 } from "./base64.ts";
-import { wellFormed } from "./bytes.ts";
 import { finish, type Work } from "./interruptible-work.ts";
 
 const DEPTH_MAX = 64;
@@ -199,7 +198,7 @@ class JsonParser {
         this.#at += 1;
         if (isPlain && this.#at - start - 2 < COPIED_CHARS) return this.#text.slice(start + 1, this.#at - 1);
         // The literal is valid, so let the engine decode its escapes.
-        return wellFormed(JSON.parse(this.#text.slice(start, this.#at)) as string);
+        return (JSON.parse(this.#text.slice(start, this.#at)) as string).toWellFormed();
       }
       // The code is NaN at the end of the text.
       if (!(code >= 0x20)) throw this.#unexpected("in string literal");

@@ -26,7 +26,5 @@ export function borrow(length: number): Uint8Array<ArrayBuffer> {
 export function giveBack(bytes: Uint8Array): void {
   if (bytes.length < LENT_BYTES_MIN || !lent.delete(bytes)) return;
   const buffer = bytes.buffer as ArrayBuffer;
-  const ofSize = spares.get(buffer.byteLength) ?? [];
-  ofSize.push(new WeakRef(buffer));
-  spares.set(buffer.byteLength, ofSize);
+  spares.getOrInsert(buffer.byteLength, []).push(new WeakRef(buffer));
 }

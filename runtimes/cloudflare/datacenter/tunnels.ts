@@ -87,7 +87,7 @@ class Tunnels implements Peers, TunnelEvents {
         isAlive: !this.#isSilent(socket),
         distanceMs: null,
       };
-      known.set(datacenter, [...(known.get(datacenter) ?? []), server]);
+      known.getOrInsert(datacenter, []).push(server);
     }
     known.delete(this.#agent.datacenter);
     return Array.from(known, ([name, servers]) => ({ name, servers, advice: ADVICE }));

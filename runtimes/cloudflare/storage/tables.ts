@@ -32,11 +32,10 @@ export class SqlTables implements TableStorage {
   table(name: string): StoredTable {
     const later = this.#storage.later?.bind(this.#storage);
     if (later === undefined) return this.#live.table(name);
-    const table =
-      this.#writeBehind.get(name) ??
-      new WriteBehindTable(name, this.#live.table(name), later, () => this.#transactions === 0);
-    this.#writeBehind.set(name, table);
-    return table;
+    return this.#writeBehind.getOrInsertComputed(
+      name,
+      () => new WriteBehindTable(name, this.#live.table(name), later, () => this.#transactions === 0),
+    );
   }
 
   transaction<T>(run: () => T): T {

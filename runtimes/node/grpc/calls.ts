@@ -8,7 +8,6 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import { GRPC_STATUS, type GrpcCall, type GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
-import { wellFormed } from "../../../src/util/bytes.ts";
 import { surviveGoaway } from "./deno-goaway.ts";
 import { serveHttp2 } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
@@ -242,7 +241,10 @@ class ServedCall implements GrpcCall {
 }
 
 function trailersOf([status, message]: GrpcEnd): Record<string, string> {
-  const reason = wellFormed(message.slice(0, REASON_CHARS_MAX)).replace(/[^ -$&-~]+| $/g, encodeURIComponent);
+  const reason = message
+    .slice(0, REASON_CHARS_MAX)
+    .toWellFormed()
+    .replace(/[^ -$&-~]+| $/g, encodeURIComponent);
   return { "grpc-status": String(GRPC_STATUS[status]), ...(reason !== "" && { "grpc-message": reason }) };
 }
 

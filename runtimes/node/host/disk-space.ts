@@ -9,9 +9,7 @@ const pending = new Map<string, Promise<StatsFs | null>>();
 
 /** Like `statfs`, but if that takes over a second, returns its previous answer, or null if there is none. */
 export function diskSpace(directory: string): Promise<StatsFs | null> {
-  const answer = pending.get(directory) ?? ask(directory);
-  pending.set(directory, answer);
-  return answer;
+  return pending.getOrInsertComputed(directory, ask);
 }
 
 function ask(directory: string): Promise<StatsFs | null> {

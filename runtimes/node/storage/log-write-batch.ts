@@ -27,12 +27,7 @@ export function emptyState(): LogState {
 
 /** Creates an empty group that follows `state`. */
 export function newGroup(state: LogState): CallGroup {
-  let resolve: () => void = () => {};
-  let reject: (error: OperationalError) => void = () => {};
-  const promise = new Promise<void>((onDone, onError) => {
-    resolve = onDone;
-    reject = onError;
-  });
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
   const after = { hardState: state.hardState, base: state.base, last: state.last };
   return {
     operations: [],

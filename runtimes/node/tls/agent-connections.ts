@@ -162,9 +162,5 @@ const indication = (name: string): { servername?: string } => (isIP(name) === 0 
 
 function memoize<T>(create: (key: string) => T): (key: string) => T {
   const values = new Map<string, T>();
-  return (key) => {
-    let value = values.get(key);
-    if (value === undefined) values.set(key, (value = create(key)));
-    return value;
-  };
+  return (key) => values.getOrInsertComputed(key, create);
 }

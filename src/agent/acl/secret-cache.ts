@@ -1,7 +1,7 @@
 // A bounded cache whose keys are secrets. A `Map` does not compare keys in constant time, and hashing them with SHA-256
 // costs more than a cached read. So entries are found by a seeded hash, and the secret is then compared in constant
 // time.
-import { wellFormed } from "../../util/bytes.ts";
+import { text, utf8 } from "../../util/bytes.ts";
 
 /** How many entries one insertion examines for eviction. */
 const EVICTION_STEPS = 64;
@@ -58,7 +58,7 @@ export class SecretCache<V extends Cached> {
     this.#size += weight;
     this.#makeRoom();
     // Copy the secret. It may be a slice that keeps a whole request in memory.
-    this.#slots.set(hash, { secret: wellFormed(secret), value, weight, wasUsed: false });
+    this.#slots.set(hash, { secret: text(utf8(secret)), value, weight, wasUsed: false });
   }
 
   delete(secret: string): void {

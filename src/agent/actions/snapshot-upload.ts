@@ -60,8 +60,7 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
     if (platform.tables !== undefined) throw unknownEndpoint(snapshotUpload.name);
     if (typeof id !== "string" || !/^[0-9a-f]{32}$/.test(id)) throw malformedCall();
     const name = STAGED_PREFIX + id;
-    if (!uploads.has(agent)) uploads.set(agent, new Map());
-    const open = uploads.get(agent)!;
+    const open = uploads.getOrInsertComputed(agent, () => new Map());
     const take = (taken: string): Upload | undefined => {
       const upload = open.get(taken);
       open.delete(taken);

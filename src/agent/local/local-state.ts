@@ -67,8 +67,7 @@ export class LocalState {
 
   /** Watches a service's definition, for hash-based blocking queries. Returns a function that unsubscribes. */
   watchService(id: string, changed: () => void): () => void {
-    let watchers = this.#serviceWatchers.get(id);
-    if (watchers === undefined) this.#serviceWatchers.set(id, (watchers = new Set()));
+    const watchers = this.#serviceWatchers.getOrInsertComputed(id, () => new Set());
     // Wrap the callback, so that passing it twice creates two independent subscriptions.
     const watcher = (): void => changed();
     const set = watchers.add(watcher);
@@ -412,9 +411,7 @@ export class LocalState {
     const movedFrom = old?.check.ServiceID === ServiceID ? undefined : old?.check.ServiceID;
     if (movedFrom !== undefined) this.#checksOf.get(movedFrom)?.delete(id);
     this.checks.set(id, record);
-    let ids = this.#checksOf.get(ServiceID);
-    if (ids === undefined) this.#checksOf.set(ServiceID, (ids = new Set()));
-    ids.add(id);
+    this.#checksOf.getOrInsertComputed(ServiceID, () => new Set()).add(id);
     this.#restored.delete(id);
     this.removedChecks.delete(id);
     this.#emit({ type: "check-set", id, record, persist, movedFrom });

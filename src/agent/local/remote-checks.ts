@@ -258,9 +258,8 @@ export class RemoteChecks {
   #places(): Map<number, string[]> {
     const places = new Map<number, Set<string>>();
     for (const { shard, regions } of this.#rows.values()) {
-      const there = places.get(shard) ?? new Set();
+      const there = places.getOrInsertComputed(shard, () => new Set());
       for (const region in regions) there.add(region);
-      places.set(shard, there);
     }
     return new Map(Array.from(places, ([shard, regions]) => [shard, [...regions]]));
   }

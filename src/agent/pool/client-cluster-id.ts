@@ -244,9 +244,9 @@ export class ClientCluster {
   async #askWhere(isWanted: (server: RememberedServer) => boolean): Promise<void> {
     const ask = (server: RememberedServer): Promise<void> => {
       const { address } = server;
-      const asking = this.#asking.get(address) ?? this.#ask(server).finally(() => this.#asking.delete(address));
-      this.#asking.set(address, asking);
-      return asking;
+      return this.#asking.getOrInsertComputed(address, () =>
+        this.#ask(server).finally(() => this.#asking.delete(address)),
+      );
     };
     await Promise.all(this.remembered.all.filter(isWanted).map(ask));
   }

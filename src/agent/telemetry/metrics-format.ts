@@ -94,8 +94,7 @@ export function prometheusText(metrics: Metrics): string {
   const families = new Map<string, Family>();
   const add = (name: string, help: string, type: Family["type"], lines: (name: string) => string[]): void => {
     const full = sanitised(metrics.prefixed(name));
-    let family = families.get(full);
-    if (family === undefined) families.set(full, (family = { type, help, lines: [] }));
+    const family = families.getOrInsert(full, { type, help, lines: [] });
     assert(family.type === type, `${full} is a ${family.type} and a ${type}`);
     family.lines.push(...lines(full));
   };

@@ -29,9 +29,7 @@ export class ReconnectWait {
   until(datacenter: string): Promise<void> | undefined {
     if (!this.#isAway(datacenter)) return undefined;
     // If the mark cannot be stored, not waiting is better than waiting after every sleep.
-    const wait = this.#waits.get(datacenter) ?? this.#wait(datacenter).catch(() => {});
-    this.#waits.set(datacenter, wait);
-    return wait;
+    return this.#waits.getOrInsertComputed(datacenter, () => this.#wait(datacenter).catch(() => {}));
   }
 
   /** Call this when a server has connected or left. */

@@ -239,16 +239,14 @@ export class Wan {
       const server = serverTags(member);
       const Coord = this.#coordinateOf(member.name);
       if (server === null || Coord === null || member.status === "left") continue;
-      const known = byDatacenter.get(server.datacenter) ?? [];
+      const known = byDatacenter.getOrInsert(server.datacenter, []);
       known.push({ Node: shortName(member.name, server.datacenter), Segment: "", Coord });
-      byDatacenter.set(server.datacenter, known);
     }
     for (const { name, servers } of this.#gateways.datacenters)
       for (const { distanceMs } of servers) {
         if (distanceMs === null) continue;
-        const known = byDatacenter.get(name) ?? [];
+        const known = byDatacenter.getOrInsert(name, []);
         known.push({ Node: GATEWAY_NODE, Segment: "", Coord: this.#coordinateAt(distanceMs) });
-        byDatacenter.set(name, known);
       }
     return [...byDatacenter].map(([Datacenter, Coordinates]) => ({ Datacenter, AreaID: "wan", Coordinates }));
   }
@@ -287,14 +285,13 @@ export class Wan {
         continue;
       const { id, address, datacenter } = server;
       const coordinate = own === null ? null : this.#coordinateOf(member.name);
-      const known = others.get(datacenter) ?? { name: datacenter, servers: [] };
+      const known = others.getOrInsert(datacenter, { name: datacenter, servers: [] });
       known.servers.push({
         peer: { id, address, datacenter },
         name: member.name,
         isAlive: member.status === "alive",
         distanceMs: own === null || coordinate === null ? null : distance(own, coordinate) * MS_PER_SECOND,
       });
-      others.set(datacenter, known);
     }
     return [...others.values(), ...this.more().filter(({ name }) => !others.has(name))];
   }

@@ -93,10 +93,9 @@ async function measure(
 }
 
 function add(sums: Map<string, Sum>, name: string, bytes: number): void {
-  const sum = sums.get(name) ?? { Name: name, Count: 0, Sum: 0 };
+  const sum = sums.getOrInsert(name, { Name: name, Count: 0, Sum: 0 });
   sum.Count += 1;
   sum.Sum += bytes;
-  sums.set(name, sum);
 }
 
 /** Sorts by size, largest first. */

@@ -1,6 +1,5 @@
 // Parses JSON (RFC 8259) configuration files. Unlike JSON.parse, it reports error positions, refuses repeated blocks
 // and keeps integers above 2^53 exact. API requests use util/json.ts instead.
-import { wellFormed } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import {
   ConfigSyntaxError,
@@ -162,7 +161,7 @@ class ConfigJsonParser {
     }
     this.#at = at;
     try {
-      return wellFormed(JSON.parse(this.#source.slice(start, at)) as string);
+      return (JSON.parse(this.#source.slice(start, at)) as string).toWellFormed();
     } catch {
       throw this.#error(start, "invalid escape in a string");
     }

@@ -29,8 +29,7 @@ export class Members {
   readonly #lists = new WeakMap<RawObject, [key: string, value: RawValue][]>();
 
   add(object: RawObject, key: string, value: RawValue): void {
-    if (!this.#lists.has(object)) this.#lists.set(object, []);
-    this.#lists.get(object)!.push([key, value]);
+    this.#lists.getOrInsert(object, []).push([key, value]);
     object[key] = value;
   }
 

@@ -88,11 +88,9 @@ export class ServiceCertificates {
       if (roots.shared.read.value.ActiveRootID !== entry.rootId) entry.renewAtMs = 0;
     }
     if (entry !== undefined && platform.wall() >= entry.floorMs && platform.wall() < entry.renewAtMs) return entry;
-    let renewal = this.#renewals.get(service);
-    if (renewal === undefined) {
-      renewal = this.#renew(service, origin, roots?.index ?? 1).finally(() => this.#renewals.delete(service));
-      this.#renewals.set(service, renewal);
-    }
+    const renewal = this.#renewals.getOrInsertComputed(service, () =>
+      this.#renew(service, origin, roots?.index ?? 1).finally(() => this.#renewals.delete(service)),
+    );
     return renewal.catch((error: unknown) => {
       if (entry === undefined || entry.notAfterMs <= platform.wall()) throw error;
       log.warn("failed to renew a service's certificate", { service, error });

@@ -41,10 +41,7 @@ export async function takeOut(
 ): Promise<readonly string[] | null> {
   const { io } = means;
   const seenAt = new Map<string, number>();
-  const isLive = ({ CheckID }: Check): boolean => {
-    if (!seenAt.has(CheckID)) seenAt.set(CheckID, io.now());
-    return io.now() - seenAt.get(CheckID)! < STALE_MS;
-  };
+  const isLive = ({ CheckID }: Check): boolean => io.now() - seenAt.getOrInsert(CheckID, io.now()) < STALE_MS;
   for (;;) {
     const outcome = await round(means, drain, isLive, signal);
     if (outcome !== "contested") return outcome;

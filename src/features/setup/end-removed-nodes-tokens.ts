@@ -20,8 +20,7 @@ export const COUNT_EVERY_MS = 3_600_000;
 export function countAbsences(state: StateStore, datacenter: string, today: string | null): Command[] {
   const all = machineTokens(state, datacenter).filter(({ IsExempt }) => !IsExempt);
   const byHolder = new Map<string, StoredToken[]>();
-  for (const { Purpose, Node, token } of all)
-    byHolder.set(`${Purpose} ${Node}`, [...(byHolder.get(`${Purpose} ${Node}`) ?? []), token]);
+  for (const { Purpose, Node, token } of all) byHolder.getOrInsert(`${Purpose} ${Node}`, []).push(token);
   return all.flatMap(({ Purpose, Node, AbsentDays, CountedOn, token }): Command[] => {
     // Another machine has joined under that name. A restore can mislead the index, and a wrong clock the time.
     const isReplaced = byHolder

@@ -3,7 +3,6 @@ import type { KeyFields } from "../../types/key-fields.ts";
 import { quote } from "../../util/quote.ts";
 import { ABSENT, hashOf, UNKNOWN } from "./bodies.ts";
 import { linksOf } from "./guards.ts";
-import { addTo } from "./impact/requests.ts";
 import type { RecordWrite } from "./kinds/kind.ts";
 import { type Entries, type LedgerEntry, isSecretEntry, namedBy, withIds } from "./ledger.ts";
 import type { Done } from "./order.ts";
@@ -52,8 +51,7 @@ export interface RehearsalOutcome {
 export function compare(stack: Stack, survey: StackSurvey, outcome: RehearsalOutcome, isTakingOver: boolean): Compared {
   const { owned, live, datacenter, owners, federation } = survey;
   const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
-  const stepsOf = new Map<string, Done[]>();
-  for (const step of outcome.steps) addTo(stepsOf, idOf(step), step);
+  const stepsOf = Map.groupBy(outcome.steps, idOf);
   const changes = [] as PlannedChange[];
   const courses = new Map<string, readonly string[]>();
   const entries = new Map(survey.released);

@@ -159,8 +159,7 @@ export class Ledger {
     const fresh = [...entries.keys()].filter((id) => !placed.has(id)).toReversed();
     for (let number = 0; fresh.length > 0; number++) {
       const name = prefixOf(heading.Stack) + number;
-      const ids = pages.get(name) ?? [];
-      pages.set(name, ids);
+      const ids = pages.getOrInsert(name, []);
       let bytes = ids.reduce((sum, id) => sum + sizeOf(id), 0);
       for (; bytes < PAGE_BYTES && fresh.length > 0; bytes += sizeOf(ids.at(-1)!)) ids.push(fresh.pop()!);
     }

@@ -162,9 +162,7 @@ function relatedTo(
 ): RecordWrite[] {
   if (stuck.some(({ name }) => name.startsWith("proxy-defaults/"))) return entries.map(({ step }) => step);
   const byService = new Map<string, (typeof entries)[number][]>();
-  for (const entry of entries)
-    for (const service of entry.mentions)
-      if (byService.get(service)?.push(entry) === undefined) byService.set(service, [entry]);
+  for (const entry of entries) for (const service of entry.mentions) byService.getOrInsert(service, []).push(entry);
   const starts = new Set(stuck);
   const related = new Set(entries.filter(({ step }) => starts.has(step)));
   for (const { mentions } of related)

@@ -36,12 +36,12 @@ export type Tick = (what: string, done: number, total: number) => Promise<void>;
 export async function readState(api: Transport, named: readonly Named[] | null, tick: Tick): Promise<State> {
   const names = new Map<RecordKindName, Set<string>>();
   const add = (kind: RecordKindName, name: string): unknown =>
-    names.set(kind, (names.get(kind) ?? new Set<string>()).add(name));
+    names.getOrInsertComputed(kind, () => new Set()).add(name);
   for (const { kind, name } of named ?? []) add(kind, name);
   // A service's node may be another stack's.
   for (const name of names.get("service") ?? []) add("node", name.split("/")[0]!);
   for (const kinds of READ_TOGETHER.filter((each) => each.some((kind) => names.has(kind))))
-    for (const kind of kinds) names.set(kind, names.get(kind) ?? new Set());
+    for (const kind of kinds) names.getOrInsert(kind, new Set());
   const state = new Map<string, Present>();
   for (const [at, kind] of KINDS.entries()) {
     if (named !== null && !names.has(kind)) continue;

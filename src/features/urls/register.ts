@@ -128,8 +128,7 @@ async function keepHere(agent: Agent, c: Context, definition: ServiceDefinition,
     const status = held.checks.find(({ CheckID }) => CheckID === checkId)?.Status ?? "";
     return isCheckStatus(status) ? { ...check, status } : check;
   });
-  const ids = returning.get(agent) ?? new Set();
-  returning.set(agent, ids.add(id));
+  const ids = returning.getOrInsert(agent, new Set()).add(id);
   try {
     await c.act(localServiceRegister, { definition: { ...definition, checks }, replaceChecks });
     const maintenance = held.checks.find(({ CheckID }) => CheckID === serviceMaintenanceId(id));

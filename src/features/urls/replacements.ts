@@ -49,7 +49,7 @@ export async function stopReplacing(agent: Agent, id: string): Promise<void> {
 export async function replaceUrls(agent: Agent): Promise<void> {
   const byToken = new Map<string, Map<string, Replacement>>();
   for (const [id, each] of waiting.get(agent) ?? [])
-    if (!each.isAsking) byToken.set(each.token, (byToken.get(each.token) ?? new Map()).set(id, each));
+    if (!each.isAsking) byToken.getOrInsertComputed(each.token, () => new Map()).set(id, each);
   await Promise.all(Array.from(byToken, ([token, batch]) => settle(agent, token, batch)));
 }
 

@@ -6,7 +6,8 @@ const replies = new Map<boolean, Reply>();
 
 /** Encodes each form once. */
 export function documentReply(pretty: boolean): Reply {
-  if (!replies.has(pretty))
-    replies.set(pretty, new SharedReply(prepared(jsonReply(JSON.stringify(document, null, pretty ? 4 : 0)))));
-  return replies.get(pretty)!;
+  return replies.getOrInsertComputed(
+    pretty,
+    () => new SharedReply(prepared(jsonReply(JSON.stringify(document, null, pretty ? 4 : 0)))),
+  );
 }

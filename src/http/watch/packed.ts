@@ -28,9 +28,7 @@ export function asFrames(gzip: Platform["gzip"]): StreamEncoder {
   const packing = new Map<string, Promise<Chunk>>();
   return (text) => {
     if (text.length < GZIP_BYTES_MIN) return asText(text);
-    let frame = packing.get(text);
-    if (frame === undefined) packing.set(text, (frame = frameOf(text, gzip).finally(() => packing.delete(text))));
-    return frame;
+    return packing.getOrInsertComputed(text, () => frameOf(text, gzip).finally(() => packing.delete(text)));
   };
 }
 
@@ -39,6 +37,5 @@ const encoders = new WeakMap<object, StreamEncoder>();
 /** How a request wants its stream. A reader in the same process has no use for frames, and accepts no gzip. */
 export function encodingFor({ agent: { platform }, query, request }: Context): StreamEncoder {
   if (!query.has("gzip") || !acceptsGzip(request)) return asText;
-  if (!encoders.has(platform)) encoders.set(platform, asFrames(platform.gzip));
-  return encoders.get(platform) as StreamEncoder;
+  return encoders.getOrInsertComputed(platform, () => asFrames(platform.gzip));
 }

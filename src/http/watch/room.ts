@@ -34,8 +34,7 @@ export function countWatches(
   const bytes = memory === undefined ? cacheBytes : 2 * memory.cacheBytes;
   const max = Math.min(WATCHES_MAX, Math.floor(bytes / WATCH_BYTES));
   const weight = targets.reduce((sum, target) => sum + (target.startsWith("/v1/watch/kv/") ? 1 : LIST_WEIGHT), 0);
-  const held = counts.get(timers) ?? { all: 0, byAddress: new Map<string, number>() };
-  counts.set(timers, held);
+  const held = counts.getOrInsertComputed(timers, () => ({ all: 0, byAddress: new Map() }));
   // Callers without a token share one allowance, so that they cannot crowd out the others.
   const isAnonymous = acl.enabled && acl.defaultPolicy === "deny" && (!token || token === ANONYMOUS_SECRET_ID);
   const address = isAnonymous ? ANONYMOUS_SECRET_ID : from;

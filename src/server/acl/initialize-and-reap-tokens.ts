@@ -69,8 +69,7 @@ export class AclDuties implements ServerPart {
     this.#isActive = true;
     this.#isSetUpDue = !this.isSetUp;
     if (this.#isSetUpDue && this.#hold === null) {
-      let release = (): void => {};
-      const done = new Promise<void>((resolve) => (release = resolve));
+      const { promise: done, resolve: release } = Promise.withResolvers<void>();
       this.#hold = { done, release, timer: timers.after(HOLD_MS, () => this.#release()) };
     }
     this.#next();

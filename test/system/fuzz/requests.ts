@@ -289,13 +289,12 @@ const taking = rows.filter(
 );
 
 /** Half a surrogate pair cannot be sent. */
-const wellFormed = (value: string): string => new TextDecoder().decode(new TextEncoder().encode(value));
-const encoded = (value: string): string => encodeURIComponent(wellFormed(value));
+const encoded = (value: string): string => encodeURIComponent(value.toWellFormed());
 
 function parameter(random: Random, name: string): string {
   if (random.below(6) === 0) return name;
   const value = random.below(4) > 0 ? pick(random, VALUES[name] ?? NAMES) : text(random);
-  return `${name}=${random.below(10) === 0 ? wellFormed(value).replaceAll(/[\s#]/g, "+") : encoded(value)}`;
+  return `${name}=${random.below(10) === 0 ? value.toWellFormed().replaceAll(/[\s#]/g, "+") : encoded(value)}`;
 }
 
 function tail(random: Random, ids: readonly string[]): string {
@@ -325,7 +324,7 @@ export function request(random: Random, ids: readonly string[]): Request {
       ? [Array.from({ length: 1 + random.below(4) }, () => pick(random, operations))]
       : BODIES[name];
   if (bodies !== undefined) made.body = jsonLike(random, pick(random, bodies));
-  else if (row.method !== "GET") made.body = wellFormed(text(random));
+  else if (row.method !== "GET") made.body = text(random).toWellFormed();
   if (random.below(12) === 0)
     made.headers = {
       [pick(random, HEADERS)]: pick(random, [

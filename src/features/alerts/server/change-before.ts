@@ -40,7 +40,7 @@ export async function changesBefore(
   const starts = asked.flatMap(({ sinceMs, reasons }) => [sinceMs, ...reasons.flatMap((each) => each.sinceMs ?? [])]);
   const fromMs = Math.min(...starts) - HINT_MS;
   const untilMs = Math.max(...starts);
-  const names = new RegExp(asked.map(({ name }) => name.slice(0, 64).replace(/\W/g, "\\$&")).join("|"));
+  const names = new RegExp(asked.map(({ name }) => RegExp.escape(name.slice(0, 64))).join("|"));
   const newestFirst: ChangeLine[] = [];
   let decoded = 0;
   let isOver = false;

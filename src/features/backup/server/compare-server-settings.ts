@@ -92,8 +92,7 @@ export class Agreement {
   check(run: RunRecord): void {
     const { log } = this.#host;
     for (const peer of otherServers(this.#host)) {
-      const known = this.#known.get(peer.id) ?? { flaw: "", differs: false, times: 0, isAsked: false };
-      this.#known.set(peer.id, known);
+      const known = this.#known.getOrInsert(peer.id, { flaw: "", differs: false, times: 0, isAsked: false });
       if (known.isAsked) continue;
       known.isAsked = true;
       const note = ({ flaw, differs }: Comparison): void => {

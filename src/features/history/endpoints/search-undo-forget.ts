@@ -125,9 +125,7 @@ export class HistoryFilter {
   }
 
   #instancesOn(node: string): Set<string> {
-    let ids = this.#instances.get(fold(node));
-    if (ids === undefined) this.#instances.set(fold(node), (ids = new Set()));
-    return ids;
+    return this.#instances.getOrInsertComputed(fold(node), () => new Set());
   }
 }
 

@@ -17,12 +17,7 @@ export const bodyBytes = (rows: readonly PlacedHead[]): number => rows.reduce((s
 
 /** Groups items by a name. */
 export function groupsOf<T>(items: readonly T[], nameOf: (item: T) => string): T[][] {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const name = nameOf(item);
-    if (groups.get(name)?.push(item) === undefined) groups.set(name, [item]);
-  }
-  return [...groups.values()];
+  return [...Map.groupBy(items, nameOf).values()];
 }
 
 /** The longest prefix of all keys. It never ends inside a surrogate pair, because it could not be stored. */

@@ -107,8 +107,7 @@ export const xdsService: AgentAction<{ service: string; node: string }, XdsServi
   }),
   async run(agent, { service, node }) {
     if (typeof service !== "string" || typeof node !== "string") throw malformedCall();
-    const open = waiting.get(agent) ?? { tickets: new Map(), surveys: 0 };
-    waiting.set(agent, open);
+    const open = waiting.getOrInsertComputed(agent, () => ({ tickets: new Map(), surveys: 0 }));
     if (open.surveys >= SURVEYS_MAX) throw new OperationalError("rate-limited", "Too many such requests are running");
     const near = new Set(
       agent.server.state.serviceNodes(service, { connect: true }).value.map(({ Node }) => Node.Node),

@@ -87,8 +87,7 @@ class Chain {
     this.#view = view;
     this.#root = root;
     this.#protocol = protocolOf(this.#view, root);
-    this.#done = walked.get(this.#protocol) ?? new Map();
-    walked.set(this.#protocol, this.#done);
+    this.#done = walked.getOrInsert(this.#protocol, new Map());
   }
 
   /** Returns the reason why the chain is invalid, or null. */

@@ -312,9 +312,7 @@ const entries = new WeakMap<NamedEntryFields, [string, EntryField][]>();
 
 /** Listing the fields again for each of thousands of items would cost more than reading them. */
 function entriesOf(fields: NamedEntryFields): [string, EntryField][] {
-  let found = entries.get(fields);
-  if (found === undefined) entries.set(fields, (found = Object.entries(fields)));
-  return found;
+  return entries.getOrInsertComputed(fields, Object.entries);
 }
 
 const within = (path: string, key: string): string => (path === "" ? key : `${path}.${key}`);

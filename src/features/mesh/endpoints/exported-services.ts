@@ -59,9 +59,8 @@ function* rowsOf(
 ): Work<Shown<Row[]>> {
   const peers = new Map<string, Set<string>>();
   for (const { Name, Consumers = [] } of exports) {
-    const own = peers.get(Name) ?? new Set();
+    const own = peers.getOrInsertComputed(Name, () => new Set());
     for (const { Peer } of Consumers) own.add(Peer);
-    peers.set(Name, own);
     yield 1 + Consumers.length / 8;
   }
   const common = [...(peers.get(WILDCARD) ?? [])].sort();

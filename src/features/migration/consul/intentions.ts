@@ -30,8 +30,7 @@ export class IntentionEntries {
   /** @throws DecodeError */
   add(value: unknown): void {
     const { DestinationName: Name, CreateIndex, ModifyIndex, ...given } = decode(intention, value);
-    const entry = this.#byDestination.get(fold(Name)) ?? { Name, Sources: [], CreateIndex, ModifyIndex };
-    this.#byDestination.set(fold(Name), entry);
+    const entry = this.#byDestination.getOrInsert(fold(Name), { Name, Sources: [], CreateIndex, ModifyIndex });
     entry.CreateIndex = Math.min(entry.CreateIndex, CreateIndex);
     entry.ModifyIndex = Math.max(entry.ModifyIndex, ModifyIndex);
     entry.Sources.push({

@@ -10,8 +10,7 @@ export class Losses {
   readonly #kinds = new Map<string, LeftOut>();
 
   add(What: string, name = ""): void {
-    const kind = this.#kinds.get(What) ?? { What, Count: 0, Names: [] };
-    this.#kinds.set(What, kind);
+    const kind = this.#kinds.getOrInsert(What, { What, Count: 0, Names: [] });
     kind.Count++;
     if (name !== "" && kind.Names.length < NAMES_MAX) kind.Names.push(name);
   }

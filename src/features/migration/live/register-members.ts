@@ -129,8 +129,7 @@ export class ConsulMembers {
     for (const name of names) this.#absentSinceMs.delete(name);
     for (const [name, { moved }] of known) {
       if (moved === undefined || names.has(name)) continue;
-      if (!this.#absentSinceMs.has(name)) this.#absentSinceMs.set(name, timers.now);
-      const absentMs = timers.now - (this.#absentSinceMs.get(name) as number);
+      const absentMs = timers.now - this.#absentSinceMs.getOrInsert(name, timers.now);
       const status = absentMs >= config.gossipLan.reconnectTimeoutMs ? "left" : "failed";
       if (absentMs >= ABSENT_GRACE_MS)
         yield { name: moved.Node, id: "", address: "", datacenter, status, server: null };

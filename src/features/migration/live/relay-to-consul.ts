@@ -8,7 +8,6 @@ import { ChangeSignal } from "../../../rpc/change-signal.ts";
 import { malformedCall, noLeader, notLeader } from "../../../rpc/errors.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration } from "../../../types/migration.ts";
-import { wellFormed } from "../../../util/bytes.ts";
 import { isRelayedPath } from "../actions.ts";
 import type { ConsulCall, ConsulReply } from "../agent-migration.ts";
 import { isBeyondConsul } from "./beyond-consul.ts";
@@ -193,7 +192,7 @@ const atLeast = (reply: ConsulReply, name: string, least: number): ConsulReply =
 function targetOf(call: ConsulCall): RelayTarget {
   if (typeof call?.target !== "string" || !METHODS.has(call.method)) throw malformedCall();
   if (call.body !== undefined && !(call.body instanceof Uint8Array)) throw malformedCall();
-  const target = new RelayTarget(wellFormed(call.target).replaceAll(/[^\x21-\x7e]|[#\\]/gu, encodeURIComponent));
+  const target = new RelayTarget(call.target.toWellFormed().replaceAll(/[^\x21-\x7e]|[#\\]/gu, encodeURIComponent));
   if (!isRelayedPath(target.path) || /(?:\/|%2f)(?:\.|%2e){2}(?:\/|%2f|$)/i.test(target.path))
     throw new OperationalError("invalid-request", "This path cannot be passed to Consul");
   // An older Consul also splits parameters at semicolons.

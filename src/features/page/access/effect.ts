@@ -103,8 +103,7 @@ export function* effectOf(
       continue;
     }
     const key = JSON.stringify(changes);
-    const group = groups.get(key) ?? { ...firstOf(changes), Tokens: [], TokenCount: 0, HasYours };
-    groups.set(key, group);
+    const group = groups.getOrInsertComputed(key, () => ({ ...firstOf(changes), Tokens: [], TokenCount: 0, HasYours }));
     group.TokenCount += users.length;
     for (const { AccessorID, Description } of users.slice(0, NAMED_TOKENS_MAX - group.Tokens.length))
       group.Tokens.push({ AccessorID, Description });
@@ -144,7 +143,7 @@ function* sortOut(
     else {
       const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies } = token;
       const key = JSON.stringify([Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies]);
-      if (byGrants.get(key)?.push(token) === undefined) byGrants.set(key, [token]);
+      byGrants.getOrInsert(key, []).push(token);
     }
     yield 1;
   }

@@ -175,7 +175,7 @@ function* countLinks(
     hidesLinks ||= own.length < named.length || (hasTypical && visible.size < typical.length);
     let count = own.length;
     for (const except of wildcards) {
-      count += visible.size - [...except].filter((service) => visible.has(service)).length;
+      count += visible.size - visible.intersection(except).size;
       yield 1 + except.size / 8;
     }
     if (count === 0) continue;

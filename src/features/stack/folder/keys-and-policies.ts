@@ -3,7 +3,7 @@ import { parsePolicy } from "../../../acl/policy.ts";
 import { kvKeyProblem } from "../../../http/routes/kv.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
-import { utf8, wellFormed } from "../../../util/bytes.ts";
+import { utf8 } from "../../../util/bytes.ts";
 import { bool, list, object, raw, string, uint64 } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { finish } from "../../../util/interruptible-work.ts";
@@ -31,7 +31,7 @@ const namedPolicy = object({ Name: string, ...policyFields });
 
 function keyFault(name: string): string | null {
   if (name === "") return "a key needs a name";
-  if (wellFormed(name) !== name) return "a key's name must be valid Unicode";
+  if (!name.isWellFormed()) return "a key's name must be valid Unicode";
   if (name.startsWith(RESERVED_PREFIX)) return `stacks list what they own below ${RESERVED_PREFIX}: use another name`;
   return kvKeyProblem(name);
 }

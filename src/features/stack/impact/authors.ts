@@ -4,7 +4,7 @@ import { sameData } from "../../../state/deep-equal.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { History, JournalKind, JournalRow } from "../../../types/journal.ts";
 import type { PlannedChange, RecordKindName, StackPlan } from "../types.ts";
-import { addTo, nullIfFailed } from "./requests.ts";
+import { nullIfFailed } from "./requests.ts";
 
 const JOURNAL_KINDS: Partial<Record<RecordKindName, JournalKind>> = {
   key: "kv",
@@ -25,7 +25,7 @@ export async function addAuthors({ changes }: StackPlan, live: Transport): Promi
   const byKind = new Map<RecordKindName, PlannedChange[]>();
   for (const change of changes)
     if (change.isChangedByHand && change.kind in JOURNAL_KINDS && !differsOnlyInChecks(change))
-      addTo(byKind, change.kind, change);
+      byKind.getOrInsert(change.kind, []).push(change);
   for (const [kind, some] of byKind) {
     const isSingle = (kind === "key" || kind === "config") && some.length <= SINGLE_MAX;
     if (!isSingle) await search(live, kind, some).catch(nullIfFailed);

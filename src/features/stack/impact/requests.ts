@@ -25,8 +25,3 @@ export function nullIfFailed(error: unknown): null {
   if (error instanceof ClientError) return null;
   throw error;
 }
-
-/** Adds an item to a map of lists. */
-export function addTo<K, V>(lists: Map<K, V[]>, key: K, item: V): void {
-  if (lists.get(key)?.push(item) === undefined) lists.set(key, [item]);
-}

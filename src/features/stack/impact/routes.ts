@@ -8,7 +8,7 @@ import { servicesIn } from "../../mesh/config-entry/chain-reach.ts";
 import { isRoutingKind, ROUTING_KINDS } from "../../mesh/config-entry/chain-rules.ts";
 import type { RecordBody, PlannedChange, MemoryAgent, StackPlan } from "../types.ts";
 import { copyInstances, readInstances } from "./instances.ts";
-import { addTo, forEach, nullIfRefused } from "./requests.ts";
+import { forEach, nullIfRefused } from "./requests.ts";
 
 /** Up to this many services are asked about one by one, so that only their routes' instances are read. */
 const SINGLE_MAX = 20;
@@ -48,8 +48,8 @@ export async function addRouteImpact(
   const spellings = new Map<string, string>();
   for (const entry of entries)
     for (const name of servicesIn(entry)) {
-      addTo(targets, fold(entry.Name), fold(name));
-      addTo(sources, fold(name), fold(entry.Name));
+      targets.getOrInsert(fold(entry.Name), []).push(fold(name));
+      sources.getOrInsert(fold(name), []).push(fold(entry.Name));
       spellings.set(fold(name), name);
     }
   const causes = await causesOf(changes, live);
@@ -77,8 +77,7 @@ export async function addRouteImpact(
   const before = await startBefore();
   const old = await ask(before, []).finally(() => before.close());
   const found = next.flatMap(({ Problems }, at) => {
-    const known = new Map<string, RouteProblem[]>();
-    for (const problem of old[at]!.Problems) addTo(known, placeOf(problem), problem);
+    const known = Map.groupBy(old[at]!.Problems, placeOf);
     const isNews = (problem: RouteProblem): boolean =>
       isHidden(problem) || !known.get(placeOf(problem))?.some((earlier) => covers(earlier, problem));
     return Problems.filter(isNews).map((problem) => ({ problem, asked: isNarrow ? [touched[at]!] : [] }));
@@ -108,7 +107,7 @@ async function causesOf(changes: readonly PlannedChange[], live: Transport): Pro
       each?.Service,
       each?.Proxy?.DestinationServiceName,
     ]);
-    for (const each of new Set(names)) if (each) addTo(causes, fold(each), change);
+    for (const each of new Set(names)) if (each) causes.getOrInsert(fold(each), []).push(change);
   });
   for (const list of causes.values()) list.sort((a, b) => blameOf(a) - blameOf(b) || compare(a.name, b.name));
   return causes;

@@ -10,7 +10,6 @@ import { finish } from "../../../util/interruptible-work.ts";
 import { effectOf, type RuleSources, type ProposedEdit, type Records } from "../../page/access/effect.ts";
 import { type PlannedChange, idOf, type StackPlan, RESERVED_PREFIX } from "../types.ts";
 import { type AccessRecords, readAccess } from "./access.ts";
-import { addTo } from "./requests.ts";
 import { phrasesOf, sentenceOf } from "./token-words.ts";
 
 const NOTES_MAX = 6;
@@ -41,11 +40,8 @@ export async function addTokenImpact(plan: StackPlan, live: Transport, memory: T
   const alike = new Map<string, StoredToken[]>();
   for (const token of tokens) {
     const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, AuthMethod } = token;
-    addTo(
-      alike,
-      JSON.stringify([Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, AuthMethod]),
-      token,
-    );
+    const grants = JSON.stringify([Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, AuthMethod]);
+    alike.getOrInsert(grants, []).push(token);
   }
   const groups = [...alike.values()]
     .map((users) => ({ users, causes: causesOf(users[0]!) }))
@@ -120,8 +116,7 @@ function addNotes(
       else phrases = phrasesOf(effect).map((phrase) => phrase + together);
     }
     for (const cause of causes) {
-      const tally = tallies.get(cause) ?? new Map<string, number>();
-      tallies.set(cause, tally);
+      const tally = tallies.getOrInsertComputed(cause, () => new Map<string, number>());
       for (const phrase of phrases) tally.set(phrase, (tally.get(phrase) ?? 0) + users.length);
     }
   }

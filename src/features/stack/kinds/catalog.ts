@@ -32,9 +32,10 @@ async function readNode(api: Transport, name: string): Promise<Present[]> {
   if (filteredByAcls) throw hidden(rights);
   if (!value?.["Node"]) return [];
   const all = await readWhole(api, `health/node/${segment(name)}`, rights);
-  const checks = new Map<unknown, RecordBody[]>();
-  for (const check of all.filter(({ CheckID }) => CheckID !== PING_CHECK))
-    checks.set(check["ServiceID"], [...(checks.get(check["ServiceID"]) ?? []), check]);
+  const checks = Map.groupBy(
+    all.filter(({ CheckID }) => CheckID !== PING_CHECK),
+    ({ ServiceID }) => ServiceID,
+  );
   const hasAgent = all.some(({ CheckID }) => CheckID === AGENT_CHECK);
   const objection = hasAgent ? { objection: `the agent on ${quote(name)} would undo the change` } : {};
   const node = value["Node"] as RecordBody;

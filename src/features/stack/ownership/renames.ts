@@ -1,7 +1,6 @@
 // Follows a record whose name has changed, by hand or in the folder. Tokens hold policies and roles by ID, so deleting
 // one and adding it again would take it from them for good.
 import { hashOf, listIn, pruned, without } from "../bodies.ts";
-import { addTo } from "../impact/requests.ts";
 import { hasId, type Present } from "../kinds/kind.ts";
 import { type Entries, namedBy } from "../ledger.ts";
 import type { State } from "../state.ts";
@@ -34,8 +33,8 @@ export function withRenames(owned: Entries, gone: readonly Present[], fresh: rea
   for (const kind of ["policy", "role"]) {
     const olds = new Map<string, Present[]>();
     const news = new Map<string, StackRecord[]>();
-    for (const each of gone) if (each.kind === kind) addTo(olds, grantsOf(each, policies), each);
-    for (const each of fresh) if (each.kind === kind) addTo(news, grantsOf(each, new Map()), each);
+    for (const each of gone) if (each.kind === kind) olds.getOrInsert(grantsOf(each, policies), []).push(each);
+    for (const each of fresh) if (each.kind === kind) news.getOrInsert(grantsOf(each, new Map()), []).push(each);
     for (const [grants, [old, ...more]] of olds) {
       const [next, ...others] = news.get(grants) ?? [];
       if (old === undefined || next === undefined || more.length + others.length > 0) continue;

@@ -6,7 +6,6 @@ import type { Compared } from "../changes.ts";
 import { shownPlace } from "../folder/problems.ts";
 import { isReleasedBy } from "../folder/release.ts";
 import { linksOf, some } from "../guards.ts";
-import { addTo } from "../impact/requests.ts";
 import type { Present } from "../kinds/kind.ts";
 import { namedBy } from "../ledger.ts";
 import { KIND_APIS } from "../state.ts";
@@ -46,7 +45,7 @@ function addOwners(stack: Stack, { datacenter, owners }: StackSurvey, { plan, bo
     if (owner === undefined) continue;
     // One folder may serve several datacenters, and a service's file must name its node.
     const mayUse = isSame && (owner.datacenter !== datacenter || record.kind === "node");
-    addTo(mayUse ? used : disputed, wordsFor(owner, datacenter), record);
+    (mayUse ? used : disputed).getOrInsert(wordsFor(owner, datacenter), []).push(record);
   }
   for (const [owner, records] of used) plan.notes.push(`Left to the ${owner}, which has the same: ${some(records)}.`);
   for (const [owner, records] of disputed) {
@@ -96,7 +95,7 @@ function addIdleReleases({ releases = [] }: Stack, { ledger, owners }: StackSurv
 function addMovedServices({ live, owned }: StackSurvey, { plan }: Compared): void {
   const guests = new Map<unknown, Named[]>();
   for (const each of live.values())
-    if (each.kind === "service" && !owned.has(idOf(each))) addTo(guests, each.body["Node"], each);
+    if (each.kind === "service" && !owned.has(idOf(each))) guests.getOrInsert(each.body["Node"], []).push(each);
   for (const { kind, name, before, after, notes } of plan.changes)
     if (kind === "node" && guests.has(name) && before && after && before["Address"] !== after["Address"])
       notes.push(`the new address also applies to what others have on it: ${some(guests.get(name)!)}`);

@@ -44,8 +44,7 @@ export class XdsFeed {
 
   /** Adds a stream to its token's feed. The stream is ended when the token stops being valid. */
   join(token: string, stream: TokenUser): TokenFeed {
-    let feed = this.#tokens.get(token);
-    if (feed === undefined) this.#tokens.set(token, (feed = new TokenFeed(this.agent, token)));
+    const feed = this.#tokens.getOrInsertComputed(token, () => new TokenFeed(this.agent, token));
     feed.streams.add(stream);
     return feed;
   }

@@ -76,8 +76,7 @@ export class SourceBuild implements ReadingUser {
   use<T>(key: string, question: () => ReadRecipe<T>, isPublic: boolean = false): Reading<T> {
     const reading = this.#feed.reading(isPublic ? null : this.#token, key, question);
     reading.readers.add(this.#reader);
-    if (!this.readings.has(reading)) this.readings.set(reading, reading.current);
-    return this.readings.get(reading) as Reading<T>;
+    return this.readings.getOrInsert(reading, reading.current) as Reading<T>;
   }
 
   follows(service: string): void {

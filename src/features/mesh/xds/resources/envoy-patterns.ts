@@ -33,8 +33,7 @@ export function patternCheck(): PatternCheck {
   let toPrepare = ALL_SIZES_MAX;
   const known = new Map<string, boolean>();
   const costOf = (pattern: string): number => Math.min(COST.least + sizeOf(pattern), COST.most);
-  const isValid = (pattern: string): boolean =>
-    known.get(pattern) ?? known.set(pattern, isEnvoyPattern(pattern)).get(pattern)!;
+  const isValid = (pattern: string): boolean => known.getOrInsertComputed(pattern, isEnvoyPattern);
   function* prepare(patterns: readonly (string | undefined)[]): Work<void> {
     for (const pattern of patterns) {
       if (!pattern || toPrepare < 0 || (toPrepare -= costOf(pattern)) < 0) continue;

@@ -55,7 +55,7 @@ function allBut(names: readonly string[]): string {
   const byFirst = new Map<string, string[]>();
   for (const name of names.filter(Boolean)) {
     const first = name[0] === "-" ? "\\-" : literal(name[0]!);
-    byFirst.set(first, [...(byFirst.get(first) ?? []), name.slice(1)]);
+    byFirst.getOrInsert(first, []).push(name.slice(1));
   }
   const choices = [...byFirst].map(([first, rests]) => first + allBut(rests));
   choices.push(`[^/${[...byFirst.keys()].join("")}][^/]*`);
