@@ -34,6 +34,8 @@ const addresses: readonly [string, string | null][] = [
   ["1:2:3:4:5:6:7::", "1:2:3:4:5:6:7:0"],
   ["::ffff:1.2.3.4", "1.2.3.4"],
   ["::ffff:102:304", "1.2.3.4"],
+  // Unlike the two above, this is not an IPv4 address, so a list that allows 1.2.3.4 must not match it.
+  ["::1.2.3.4", "::102:304"],
   ["64:ff9b::1.2.3.4", "64:ff9b::102:304"],
   ["1:2:3:4:5:6:7", null],
   ["1:2:3:4:5:6:7:8:9", null],
