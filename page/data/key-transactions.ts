@@ -1,5 +1,5 @@
 // Sends one batch of edits of keys as a transaction.
-import { decodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
+import { parseJson, stringifyJson } from "../../src/client/json.ts";
 import {
   conflictText,
   isOvertaken,
@@ -82,7 +82,7 @@ async function commitLarge(edit: KeyEdit, { Key, Index, Flags, Value }: KeyOpera
     path: pathOf(Key),
     query: { cas: Index, flags: Flags },
     options: inTime(),
-    body: decodeBase64(Value!),
+    body: Uint8Array.fromBase64(Value!),
   });
   if (!parseJson(reply.text)) throw refusalOf(edit, "stale");
   const ours = (await readEntries(Key)).filter((entry) => entry.Value === Value);

@@ -1,5 +1,4 @@
 // Keys as folders, and their values as text.
-import { decodeBase64, encodeBase64 } from "../../src/client/json.ts";
 import type { Uint64 } from "../../src/types/records.ts";
 import { isSecret } from "../../src/util/secrets.ts";
 
@@ -38,7 +37,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Null if the bytes are not UTF-8. */
 export function textOf(value: string | null): string | null {
   try {
-    return decoder.decode(decodeBase64(value ?? ""));
+    return decoder.decode(Uint8Array.fromBase64(value ?? ""));
   } catch {
     return null;
   }
@@ -54,12 +53,12 @@ export function holderText({ Key, Value }: KeyEntry): string {
   return /^\P{C}{1,80}$/u.test(text) && !isSecret(Key, text) ? text : "";
 }
 
-export const valueOf = (text: string): string => encodeBase64(new TextEncoder().encode(text));
+export const valueOf = (text: string): string => new TextEncoder().encode(text).toBase64();
 export const bytesIn = (value: string | null): number => Math.floor((value ?? "").replace(/=+$/, "").length * 0.75);
 
 export const hexOf = (value: string | null): string =>
   Array.from(
-    decodeBase64(value ?? ""),
+    Uint8Array.fromBase64(value ?? ""),
     (byte, at) => byte.toString(16).padStart(2, "0") + (at % 16 === 15 ? "\n" : " "),
   )
     .join("")

@@ -7,7 +7,7 @@ import { type ResourceRecord, TYPE } from "../../src/dns/record-types.ts";
 import { question } from "../../src/dns/recursor.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { decodeBase64Url } from "../../src/util/base64.ts";
-import { hex, text } from "../../src/util/bytes.ts";
+import { text } from "../../src/util/bytes.ts";
 import { DNS_PATH } from "./object-protocol.ts";
 import { limitedBody } from "./limited-body.ts";
 
@@ -144,6 +144,6 @@ function dataOf(record: Exclude<ResourceRecord, { type: "OPT" }>): string {
         record.minimum,
       ].join(" ");
     default:
-      return `\\# ${record.data.length} ${hex(record.data)}`;
+      return `\\# ${record.data.length} ${record.data.toHex()}`;
   }
 }

@@ -1,8 +1,6 @@
 // The one client for S3, R2 and compatible services. Backups, snapshots and the client's cache all use it, so it needs
 // nothing of Node.
 import { md5 } from "@noble/hashes/legacy.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
-import { encodeBase64 } from "../../src/util/base64.ts";
 import { awsEndpoint } from "../cloud/aws-endpoints.ts";
 import { escapePath, signedHeaders, type SigningCredentials } from "../cloud/signature-v4.ts";
 import { send, type StorageSender, type StoreReply, type StoreRequest } from "./request-retries.ts";
@@ -47,7 +45,7 @@ export async function openBucket(
 }
 
 /** The header with which a store checks an upload. A bucket with Object Lock refuses a write without one. */
-export const checksumOf = (body: Uint8Array): Record<string, string> => ({ "content-md5": encodeBase64(md5(body)) });
+export const checksumOf = (body: Uint8Array): Record<string, string> => ({ "content-md5": md5(body).toBase64() });
 
 /** The FIPS endpoints take a bucket's name only as part of the host. */
 function baseOf(endpoint: string, bucket: string): string {
@@ -87,7 +85,7 @@ async function signedPartsOf({
   body,
 }: StoreRequest): Promise<{ method: string; bodyHash: string; headers: Record<string, string> }> {
   const hash = await crypto.subtle.digest("SHA-256", (body ?? new Uint8Array(0)) as Uint8Array<ArrayBuffer>);
-  return { method, bodyHash: bytesToHex(new Uint8Array(hash)), headers: body ? checksumOf(body) : {} };
+  return { method, bodyHash: new Uint8Array(hash).toHex(), headers: body ? checksumOf(body) : {} };
 }
 
 function environmentAccount(env: Env): AwsAccount {

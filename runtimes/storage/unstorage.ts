@@ -48,21 +48,11 @@ function under(storage: UnstorageLike, keyOf: (name: string) => string): ClientS
       } catch (error) {
         // Without Buffer, as on Workers, unstorage cannot encode more than about 120 KB for a text-only driver.
         if (!(error instanceof RangeError)) throw error;
-        await storage.setItemRaw(key, `base64:${base64(value)}`);
+        // This is its own encoding, so it can read the value back.
+        await storage.setItemRaw(key, `base64:${value.toBase64()}`);
       }
     },
   };
-}
-
-/** Bytes encoded at a time. A multiple of three, so that the base64 parts can be concatenated. */
-const PIECE_BYTES = 3 * 4096;
-
-/** Encodes as unstorage does, so that it can read the value back. */
-function base64(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += PIECE_BYTES)
-    text += btoa(String.fromCharCode(...bytes.subarray(at, at + PIECE_BYTES)));
-  return text;
 }
 
 async function toBytes(value: unknown): Promise<Uint8Array> {

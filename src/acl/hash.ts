@@ -2,7 +2,6 @@
 // fields are joined without separators, so equal hashes do not prove that two records are equal.
 import { blake2b } from "@noble/hashes/blake2.js";
 import type { AclGrants, AclLink, AclPolicy, AclRole, StoredToken } from "../types/acl.ts";
-import { encodeBase64 } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
 
 /** The `Hash` of a policy. */
@@ -39,4 +38,4 @@ function identities({ ServiceIdentities = [], NodeIdentities = [], TemplatedPoli
   ].flat(3);
 }
 
-const digest = (fields: readonly string[]): string => encodeBase64(blake2b(utf8(fields.join("")), { dkLen: 32 }));
+const digest = (fields: readonly string[]): string => blake2b(utf8(fields.join("")), { dkLen: 32 }).toBase64();

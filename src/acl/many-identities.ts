@@ -2,7 +2,7 @@
 // hold the thread for long. So this keeps only their names, and makes a rule when a decision needs it.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AclGrants } from "../types/acl.ts";
-import { hex, utf8 } from "../util/bytes.ts";
+import { utf8 } from "../util/bytes.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { type ParsedPolicy, parsePolicy, type Rule } from "./policy.ts";
 import type { Resource } from "./rights.ts";
@@ -45,7 +45,7 @@ export class ManyIdentities {
       hash.update(utf8(JSON.stringify(listOf(owner))));
       yield identityCount([owner]);
     }
-    return new ManyIdentities(yield* namesIn(owners, datacenter), hex(hash.digest()), identityCount(owners));
+    return new ManyIdentities(yield* namesIn(owners, datacenter), hash.digest().toHex(), identityCount(owners));
   }
 
   private constructor(namesByTemplate: Map<string, Set<string>>, digest: string, count: number) {

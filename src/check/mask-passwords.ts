@@ -20,9 +20,7 @@ const BARE_CHARS_MIN = 16;
 
 /** The ways in which a reply or an error may quote a part of a URL. */
 function spellingsOf(part: string): string[] {
-  const decoded = part.replace(/(?:%[\da-f]{2})+/gi, (bytes) =>
-    text(Uint8Array.from(bytes.split("%").slice(1), (byte) => Number.parseInt(byte, 16))),
-  );
+  const decoded = part.replace(/(?:%[\da-f]{2})+/gi, (bytes) => text(Uint8Array.fromHex(bytes.replaceAll("%", ""))));
   const sent = part
     .toWellFormed()
     .replace(/[^!#-&(-;=?-~]+|'/g, (run) => encodeURIComponent(run).replaceAll("'", "%27"));

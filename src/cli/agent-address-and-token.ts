@@ -7,7 +7,6 @@ import { asciiFileText } from "../config/file-text.ts";
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import { parseBool } from "../util/parse-bool.ts";
 import { agentUrl } from "../util/agent-url.ts";
-import { encodeBase64 } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
 import { withoutOwnSecret } from "../util/shown-path.ts";
 import { CliError } from "./cli-error.ts";
@@ -161,7 +160,7 @@ export async function resolveConnection(io: ConnectionIo, settings: ConnectionSe
   if (address.startsWith("https:")) await readTls(io, settings, transport);
   const headers: Record<string, string> = {};
   const auth = env.CONSUL_HTTP_AUTH;
-  if (auth) headers.Authorization = `Basic ${encodeBase64(utf8(auth.includes(":") ? auth : `${auth}:`))}`;
+  if (auth) headers.Authorization = `Basic ${utf8(auth.includes(":") ? auth : `${auth}:`).toBase64()}`;
   return {
     address,
     token: await resolveToken(io, settings),

@@ -2,7 +2,7 @@
 // metadata (RFC 1464). An address that is a host name needs a CNAME and further lookups, which resolve.ts handles.
 
 import type { Node } from "../types/records.ts";
-import { hex, utf8 } from "../util/bytes.ts";
+import { utf8 } from "../util/bytes.ts";
 import { parseAddress } from "./ip-addresses.ts";
 import type { DnsRow } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
@@ -147,7 +147,7 @@ export function addressRow(
 ): DnsRow | null {
   if (srv === null) {
     const record = addressRecord(asked.name, asked.type, place.address, ttl);
-    return record && { key: hex(place.address), answers: [record], additionals: [] };
+    return record && { key: place.address.toHex(), answers: [record], additionals: [] };
   }
   const target = addressTarget(instance, place, asked.domain);
   const record = addressRecord(target, asked.type, place.address, ttl);
@@ -164,7 +164,7 @@ function addressTarget(
     const name = nodeName(Node, domain);
     if (isWireName(name)) return name;
   }
-  const label = `${hex(place.address)}.addr`;
+  const label = `${place.address.toHex()}.addr`;
   const name = dotted(Service.PeerName || Node.PeerName ? label : `${label}.${Node.Datacenter}`, domain);
   return isWireName(name) ? name : dotted(label, domain);
 }

@@ -48,8 +48,7 @@ export function canonicalAddress(text: string): string | null {
 
 /** Decodes a label of 8 or 32 hex digits, such as "0a000001". Returns null for any other label. */
 export function addressFromHex(label: string): Uint8Array | null {
-  if (!/^([0-9a-f]{8}|[0-9a-f]{32})$/i.test(label)) return null;
-  return Uint8Array.from({ length: label.length / 2 }, (_, at) => Number.parseInt(label.slice(at * 2, at * 2 + 2), 16));
+  return /^([0-9a-f]{8}|[0-9a-f]{32})$/i.test(label) ? Uint8Array.fromHex(label) : null;
 }
 
 /** Extracts the address from an in-addr.arpa or ip6.arpa name. Returns null if it is incomplete. */

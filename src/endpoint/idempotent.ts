@@ -12,7 +12,7 @@ import { forgottenStarts } from "../state/tables/forgotten-starts.ts";
 import type { KeptWrite } from "../state/tables/idempotency-keys.ts";
 import { type ErrorCode, invalid, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
-import { hex, utf8 } from "../util/bytes.ts";
+import { utf8 } from "../util/bytes.ts";
 import type { CommandEndpoint, PrepareContext, Prepared } from "./endpoint.ts";
 import type { CommandChecks } from "./gateway-checks.ts";
 import { refuseDuringMigration } from "./kv-expiring.ts";
@@ -96,7 +96,7 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
 
 /** Whose share of the table a write takes. Without ACLs, apps may still send tokens of their own. */
 function ownerOf({ accessor = "", token = "" }: { accessor?: string; token?: string } = {}): string {
-  return accessor !== "" || token === "" ? accessor : hex(sha256(utf8(token)).subarray(0, 4));
+  return accessor !== "" || token === "" ? accessor : sha256(utf8(token)).subarray(0, 4).toHex();
 }
 
 /** The write that a call repeats. @throws OperationalError if it has no valid key. */

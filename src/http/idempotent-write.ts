@@ -3,7 +3,6 @@ import type { CommandEndpoint } from "../endpoint/endpoint.ts";
 import { keyed, type KeyedAnswer } from "../endpoint/idempotent.ts";
 import type { IdempotencyKey } from "../state/commands/idempotency.ts";
 import { invalid, OperationalError } from "../types/error.ts";
-import { encodeBase64 } from "../util/base64.ts";
 import { bulkSha256 } from "../util/bulk-sha256.ts";
 import { utf8 } from "../util/bytes.ts";
 import { pathOf, Retargeted } from "./canonical-path.ts";
@@ -183,5 +182,5 @@ function hashOf(fields: readonly unknown[], body: Uint8Array | null = null): str
   const hash = bulkSha256();
   hash.update(utf8(JSON.stringify(fields)));
   if (body !== null) hash.update(body);
-  return encodeBase64(hash.digest().subarray(0, 18));
+  return hash.digest().subarray(0, 18).toBase64();
 }

@@ -2,7 +2,7 @@
 import { snapshotUpload, type UploadResult, type UploadStep } from "../agent/actions/snapshot-upload.ts";
 import { nextPartBytes, PART_BYTES_MIN } from "../rpc/link/part-size.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
-import { concat, hex } from "../util/bytes.ts";
+import { concat } from "../util/bytes.ts";
 import { type Chunks, slicesOf } from "../util/chunks.ts";
 import type { Context } from "./handler-context.ts";
 
@@ -25,7 +25,7 @@ export class SnapshotUploader {
   constructor(c: Context, settings: Settings) {
     this.#context = c;
     this.#settings = settings;
-    this.#id = hex(c.agent.platform.random(16));
+    this.#id = c.agent.platform.random(16).toHex();
   }
 
   /** Returns "unsupported" if the leader takes no parts. */

@@ -6,8 +6,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { WriteId } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
-import { encodeBase64 } from "../util/base64.ts";
-import { hex, utf8 } from "../util/bytes.ts";
+import { utf8 } from "../util/bytes.ts";
 
 /** How long an outcome is remembered. Much longer than its sender waits. */
 const KEPT_MS = 60_000;
@@ -36,8 +35,8 @@ export class RequestIds {
   /** @param random the platform's random source. The boot ID must be unique across all runs of all agents. */
   constructor(random: (length: number) => Uint8Array) {
     const bootId = random(BOOT_ID_BYTES);
-    this.#bootId = hex(bootId);
-    this.#sender = encodeBase64(bootId.subarray(0, SENDER_BYTES));
+    this.#bootId = bootId.toHex();
+    this.#sender = bootId.subarray(0, SENDER_BYTES).toBase64();
   }
 
   /** Separate ids for calls to client agents. With the boot ID, they could use up this process's write IDs. */

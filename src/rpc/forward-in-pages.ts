@@ -6,7 +6,6 @@ import type { Timer, Timers } from "../host/timers.ts";
 import { type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
-import { hex } from "../util/bytes.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { rowsWorth } from "./answer-weight.ts";
@@ -172,7 +171,7 @@ export class OpenAnswers {
   }
 
   #opened(rows: OpenAnswer["rows"], reader: PageCaller): More {
-    const id = `${this.#serverId}/${hex(this.#random(ID_BYTES))}`;
+    const id = `${this.#serverId}/${this.#random(ID_BYTES).toHex()}`;
     this.#keep(id, { ...reader, rows, readMs: 0, timer: null });
     return [id, rows.length];
   }

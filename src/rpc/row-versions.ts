@@ -1,6 +1,5 @@
 // The server's end of sending only the changed rows of a list. Each row gets a version, a client agent names the
 // versions that it has, and the reply leaves those rows out. `known-lists.ts` is the other end. See DESIGN.md.
-import { hex } from "../util/bytes.ts";
 
 /** The versions of a list's rows, in order. They mean something only to the run of a server that `epoch` names. */
 export type ListVersions = readonly [epoch: string, rows: readonly number[]];
@@ -29,7 +28,7 @@ export class RowVersions {
     recordOf: (row: Row) => object,
     known: unknown,
   ): { value: Row[]; versions: ListVersions } {
-    const epoch = (this.#epoch ??= hex(this.#random(EPOCH_BYTES)));
+    const epoch = (this.#epoch ??= this.#random(EPOCH_BYTES).toHex());
     const named: unknown = Array.isArray(known) && known[0] === epoch ? known[1] : null;
     const has = new Set(Array.isArray(named) && named.length <= KNOWN_ROWS_MAX ? named : []);
     const versions = rows.map((row) => this.#versionOf(row, recordOf(row)));

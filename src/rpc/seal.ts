@@ -10,7 +10,7 @@ import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CipherKey, Platform } from "../platform.ts";
 import { assert } from "../util/assert.ts";
-import { concat, equal, hex, utf8 } from "../util/bytes.ts";
+import { concat, equal, utf8 } from "../util/bytes.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { LOWEST_BYTES_PER_MS } from "./link/link.ts";
 import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
@@ -218,7 +218,7 @@ export class Seal {
   }
 
   async #open(key: RingKey, message: SealedMessage, path: string, request: Uint8Array | null): Promise<Opened | null> {
-    const cacheKey = hex(key.id) + hex(message.from);
+    const cacheKey = key.id.toHex() + message.from.toHex();
     const cipherKey = this.#boots.get(cacheKey)?.key ?? this.#platform.cipher.key(bootKey(key.bytes, message.from));
     const body = await cipherKey.open(message.nonce, receivedAad(message, path, request), message.sealed);
     return body === null ? null : { body, cacheKey, bootKey: cipherKey };

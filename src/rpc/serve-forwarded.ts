@@ -5,7 +5,6 @@ import { decode, encode } from "../codec/value.ts";
 import { mayBatch, noToken } from "../endpoint/endpoint.ts";
 import { valueForm } from "../endpoint/endpoint-list.ts";
 import { OperationalError } from "../types/error.ts";
-import { encodeBase64 } from "../util/base64.ts";
 import { fromNewerVersion, FORMAT_VERSIONS } from "../version.ts";
 import { type Answer, isNews } from "./answer.ts";
 import type { LocalServer } from "./route-dependencies.ts";
@@ -200,7 +199,7 @@ function callerOf({ gate }: CallServer, { endpoint, args, token }: AnyRequest): 
   return gate.isOn ? digest([endpoint.name, token]) : "";
 }
 
-const digest = (value: unknown): string => encodeBase64(sha256(encode(value)).subarray(0, 12));
+const digest = (value: unknown): string => sha256(encode(value)).subarray(0, 12).toBase64();
 
 /** The fields of a write in a batch. There are none if it is malformed. */
 function fieldsOf(item: unknown): unknown[] {

@@ -1,4 +1,4 @@
-// Byte array helpers: UTF-8, hexadecimal and UUID formatting.
+// Byte array helpers: UTF-8, joining, comparing and UUID formatting.
 
 const encoder = new TextEncoder();
 // Preserve a byte order mark: it is part of the user's data.
@@ -68,18 +68,9 @@ export function equal(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-const hexBytes: readonly string[] = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-
-/** Lower-case hexadecimal. */
-export function hex(bytes: Uint8Array): string {
-  let written = "";
-  for (const byte of bytes) written += hexBytes[byte];
-  return written;
-}
-
 /** Formats the first sixteen bytes as 8-4-4-4-12. Like Consul, it does not set the version bits of RFC 9562. */
 export function uuid(random16: Uint8Array): string {
-  const digits = hex(random16.length === 16 ? random16 : random16.subarray(0, 16));
+  const digits = (random16.length === 16 ? random16 : random16.subarray(0, 16)).toHex();
   return `${digits.slice(0, 8)}-${digits.slice(8, 12)}-${digits.slice(12, 16)}-${digits.slice(16, 20)}-${digits.slice(20)}`;
 }
 

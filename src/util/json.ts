@@ -4,7 +4,6 @@
 // Parsed objects are ordinary objects in which every key, even `__proto__`, is an own property. Never test them with
 // `in`. Use Object.keys, or util/decode-json, whose user-keyed maps inherit nothing.
 
-import { encodeBase64 } from "./base64.ts";
 import { finish, type Work } from "./interruptible-work.ts";
 
 const DEPTH_MAX = 64;
@@ -360,7 +359,7 @@ function isOrdinary(value: unknown): boolean {
 function write(value: unknown, pretty: boolean, line: string): string {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null";
-  if (value instanceof Uint8Array) return `"${encodeBase64(value)}"`;
+  if (value instanceof Uint8Array) return `"${value.toBase64()}"`;
   const inner = pretty ? `${line}    ` : "";
   let written = "";
   if (Array.isArray(value)) {

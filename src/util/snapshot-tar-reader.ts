@@ -1,7 +1,7 @@
 // Reads and verifies the tar of snapshot-tar.ts. A Worker loads this only when it is given a snapshot.
 import { OperationalError } from "../types/error.ts";
 import { bulkSha256 } from "./bulk-sha256.ts";
-import { concat, hex, text } from "./bytes.ts";
+import { concat, text } from "./bytes.ts";
 import { META, type SnapshotMeta, STATE, SUMS } from "./snapshot-tar.ts";
 import { TarReader } from "./tar-reader.ts";
 
@@ -73,7 +73,7 @@ export class SnapshotTarReader {
   }
 
   #end(): void {
-    this.#sums.set(this.#name, hex(this.#hash.digest()));
+    this.#sums.set(this.#name, this.#hash.digest().toHex());
     if (this.#name !== STATE) this.#side.set(this.#name, concat(this.#pieces));
   }
 }

@@ -2,7 +2,7 @@
 // The last has a "<sha256>  <name>" line for each of the others. This file writes the tar; the transport handles gzip.
 // https://developer.hashicorp.com/consul/api-docs/snapshot
 import { sha256 } from "@noble/hashes/sha2.js";
-import { hex, text, utf8 } from "./bytes.ts";
+import { text, utf8 } from "./bytes.ts";
 import { tarEnd, tarHeader, tarPadding } from "./tar.ts";
 
 /** `meta.json`: a Raft snapshot's id and log position. */
@@ -38,7 +38,7 @@ export function snapshotTarEnds(
   mtime: number,
 ): { head: Uint8Array[]; tail: Uint8Array[] } {
   const metaBytes = utf8(JSON.stringify(meta));
-  const sums = utf8(`${hex(sha256(metaBytes))}  ${META}\n${hex(stateHash)}  ${STATE}\n`);
+  const sums = utf8(`${sha256(metaBytes).toHex()}  ${META}\n${stateHash.toHex()}  ${STATE}\n`);
   const file = (name: string, bytes: Uint8Array): Uint8Array[] => [
     tarHeader(name, bytes.length, { mtime }),
     bytes,

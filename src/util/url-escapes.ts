@@ -1,5 +1,4 @@
 // Reads the percent-encoded parts of a URL. A "%" that begins no escape stays as it is.
-import { encodeBase64 } from "./base64.ts";
 import { utf8 } from "./bytes.ts";
 
 /** Returns one character for each byte. */
@@ -12,5 +11,5 @@ export const unescaped = (text: string): string =>
 export function basicAuthorization(login: string): string {
   if (login === "") return "";
   const plain = unescaped(login.includes(":") ? login : `${login}:`);
-  return `Basic ${encodeBase64(Uint8Array.from(plain, (byte) => byte.charCodeAt(0)))}`;
+  return `Basic ${Uint8Array.from(plain, (byte) => byte.charCodeAt(0)).toBase64()}`;
 }

@@ -8,7 +8,6 @@ import type { KvFeedPage } from "../../src/state/reads/kv-replication-feed.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { StoreWaiters } from "../../src/state/topic-waiters.ts";
 import { decodeBase64 } from "../../src/util/base64.ts";
-import { hex } from "../../src/util/bytes.ts";
 import { aclOn, withServer } from "../agent/acl/fixture.ts";
 import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
@@ -100,5 +99,5 @@ test("forged RPC: client agents cannot derive a server's write IDs from its call
       answerGossip: () => null,
     });
     const [sender] = client.requestIds.nextWriteId();
-    assert.ok(!memberClient.requestIds.next()[0].includes(hex(decodeBase64(sender))));
+    assert.ok(!memberClient.requestIds.next()[0].includes(decodeBase64(sender).toHex()));
   }));

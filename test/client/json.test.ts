@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeBase64, encodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
+import { parseJson, stringifyJson } from "../../src/client/json.ts";
+import { decodeEntry } from "../../src/client/kv/wire.ts";
 
 test("the client's JSON parser keeps integers above 2^53 exact, and leaves numeric strings unchanged", () => {
   const text = `{"a":18446744073709551615,"b":[-9223372036854775808,9007199254740991,9007199254740993],"c":1234567890123456,
@@ -57,10 +58,25 @@ test("the client writes bigints as numbers and bytes as base64 in JSON, and omit
   assert.equal(stringifyJson(undefined), "null");
 });
 
-test("any bytes survive a base64 round trip", () => {
-  const bytes = Uint8Array.from({ length: 70_000 }, (_, at) => (at * 7) % 256);
-  assert.deepEqual(decodeBase64(encodeBase64(bytes)), bytes);
-  assert.equal(encodeBase64(new Uint8Array(0)), "");
+test("any bytes survive the client's JSON, also as part of a larger buffer", () => {
+  const Value = Uint8Array.from({ length: 70_000 }, (_, at) => (at * 7) % 256).subarray(5);
+  for (const given of [Value, Buffer.from(Value)])
+    assert.deepEqual(decodeEntry(parseJson(stringifyJson({ Value: given })) as never).Value, Value);
+  assert.equal(stringifyJson(new Uint8Array(0)), '""');
+});
+
+test("bigints survive the client's JSON beside text of any script, and can be written as strings", () => {
+  const value = { a: -9223372036854775808n, 鍵: "値😀", b: [18446744073709551615n, "é"] };
+  assert.deepEqual(parseJson(stringifyJson(value)), value);
+  assert.equal(stringifyJson([1n, 18446744073709551615n], '"'), '["1","18446744073709551615"]');
+  assert.deepEqual(
+    parseJson('{"a":12345678901234567890,"a":12345678901234567891,"b":1e21,"c":12345678901234567890.5}'),
+    {
+      a: 12345678901234567891n,
+      b: 1e21,
+      c: Number(12345678901234567890n),
+    },
+  );
 });
 
 test("the client's JSON parser does not read the digits of a long fraction as an integer", () => {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FrameReader, FrameWriter, framePayloadBytesMax } from "../../src/codec/snapshot-frame.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { AssertionError } from "../../src/util/assert.ts";
-import { concat, hex, utf8 } from "../../src/util/bytes.ts";
+import { concat, utf8 } from "../../src/util/bytes.ts";
 import { Random } from "../../src/util/random.ts";
 
 function written(payloads: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
@@ -25,18 +25,24 @@ const payloads = [utf8("first"), utf8(""), new Uint8Array(1000).fill(7), utf8("l
 test("binary frames: payloads survive a round trip, however the bytes are split", () => {
   const stream = written(payloads);
   for (const size of [1, 2, 3, 7, 8, 9, 100, 1013, stream.length]) {
-    assert.deepEqual(read(stream, size).map(hex), payloads.map(hex), String(size));
+    assert.deepEqual(
+      read(stream, size).map((bytes) => bytes.toHex()),
+      payloads.map((bytes) => bytes.toHex()),
+      String(size),
+    );
   }
   assert.deepEqual(read(written([]), 5), []);
 });
 
 test("binary frames: the format matches the documentation", () => {
   assert.equal(
-    hex(written([utf8("123456789")])),
+    written([utf8("123456789")]).toHex(),
     "5043534e41500001" +
       "00000009e3069283313233343536373839" + // the check value of CRC-32C
       "ffffffff" +
-      hex(written([utf8("123456789")]).subarray(29, 33)) +
+      written([utf8("123456789")])
+        .subarray(29, 33)
+        .toHex() +
       "0000000000000001" +
       "15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225",
   );
@@ -114,7 +120,10 @@ test("binary frames: a second reading skips the SHA-256, and still finds every f
     reader.finish();
     return found;
   };
-  assert.deepEqual(reread(stream).map(hex), payloads.map(hex));
+  assert.deepEqual(
+    reread(stream).map((bytes) => bytes.toHex()),
+    payloads.map((bytes) => bytes.toHex()),
+  );
   for (let at = 0; at < stream.length; at++) {
     assert.throws(() => reread(stream.with(at, stream[at]! ^ (1 << (at % 8)))), isDamage, `byte ${at}`);
     assert.throws(() => reread(stream.subarray(0, at)), isDamage, `${at} bytes`);

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { decode, ValueDecoder, encode, Encoder, LOG_ENTRY, SHARED } from "../../src/codec/value.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { AssertionError } from "../../src/util/assert.ts";
-import { hex } from "../../src/util/bytes.ts";
 import { Random } from "../../src/util/random.ts";
 import { toUserMap, userMapPrototype } from "../../src/util/user-map.ts";
 
@@ -70,7 +69,7 @@ test("the binary codec uses the shortest encoding for each type", () => {
   for (const [value, bytes] of forms) {
     const label = bytes.slice(0, 20);
     const encoded = encode(value);
-    assert.equal(hex(encoded), bytes, label);
+    assert.equal(encoded.toHex(), bytes, label);
     const decoded = decode(encoded, ordinary);
     if (value instanceof Uint8Array) assert.deepEqual(new Uint8Array(decoded as Uint8Array), value, label);
     // 2^53 as a number is not exact, so it is a float; either way it is the same number.
@@ -86,7 +85,7 @@ test("the binary codec round-trips maps of 16 and of 65,536 keys", () => {
   ] as const) {
     const value = Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, i]));
     const encoded = encode(value);
-    assert.ok(hex(encoded.subarray(0, 5)).startsWith(head));
+    assert.ok(encoded.subarray(0, 5).toHex().startsWith(head));
     assert.deepEqual(decode(encoded, ordinary), value);
   }
 });
@@ -108,7 +107,7 @@ test("the binary codec encodes equal values as equal bytes", () => {
   const other = new DataView(new ArrayBuffer(8));
   other.setBigUint64(0, 0x7ff8_0000_0000_0001n);
   assert.deepEqual(encode(other.getFloat64(0)), encode(Number.NaN));
-  assert.equal(hex(encode("\ud800")), "a3efbfbd");
+  assert.equal(encode("\ud800").toHex(), "a3efbfbd");
 });
 
 test("encoding an unsupported value fails an assertion, and the encoder stays usable", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { concat, equal, hex, isUtf8, isUuid, longUtf8, text, utf8, uuid } from "../../src/util/bytes.ts";
+import { concat, equal, isUtf8, isUuid, longUtf8, text, utf8, uuid } from "../../src/util/bytes.ts";
 
 test("UTF-8 conversion round-trips, keeps a byte order mark and replaces invalid bytes", () => {
   assert.deepEqual([...utf8("é")], [0xc3, 0xa9]);
@@ -24,9 +24,9 @@ test("long byte arrays differ by any one byte, wherever they start", () => {
   for (const [at, byte] of bytes.entries()) assert.equal(equal(bytes, bytes.with(at, byte ^ 1)), false);
 });
 
-test("bytes are formatted as hex and as UUIDs, and UUIDs are recognized", () => {
+test("bytes are formatted as UUIDs, and UUIDs are recognized", () => {
   const bytes = Uint8Array.from({ length: 16 }, (_, i) => i * 17);
-  assert.equal(hex(bytes), "00112233445566778899aabbccddeeff");
+
   assert.equal(uuid(bytes), "00112233-4455-6677-8899-aabbccddeeff");
   assert.ok(isUuid(uuid(bytes)));
   assert.ok(isUuid("40E4A748-2192-161A-0510-9BF59FE950B5"));

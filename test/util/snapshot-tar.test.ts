@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { test } from "node:test";
 import { OperationalError } from "../../src/types/error.ts";
-import { concat, equal, hex, utf8 } from "../../src/util/bytes.ts";
+import { concat, equal, utf8 } from "../../src/util/bytes.ts";
 import { SnapshotTarReader } from "../../src/util/snapshot-tar-reader.ts";
 import { packTar } from "../../src/util/tar.ts";
 import { packSnapshotTar, unpackTar } from "../support/tar.ts";
@@ -29,7 +29,7 @@ test("a packed snapshot archive reads back in chunks of any size", () => {
 test("a snapshot archive holds Consul's three files, with checksums that sha256sum can verify", () => {
   const files = unpackTar(archive);
   assert.deepEqual([...files.keys()], ["meta.json", "state.bin", "SHA256SUMS"]);
-  const line = (name: string): string => `${hex(sha256(files.get(name) ?? new Uint8Array(0)))}  ${name}\n`;
+  const line = (name: string): string => `${sha256(files.get(name) ?? new Uint8Array(0)).toHex()}  ${name}\n`;
   const sums = new TextDecoder().decode(files.get("SHA256SUMS"));
   assert.equal(sums, line("meta.json") + line("state.bin"));
 });
@@ -43,7 +43,7 @@ test("a damaged, incomplete or foreign snapshot archive is refused", () => {
     }
     return concat(packTar([...all].map(([name, bytes]) => ({ name, bytes }))));
   };
-  const sum = (content: string): string => hex(sha256(utf8(content)));
+  const sum = (content: string): string => sha256(utf8(content)).toHex();
   const cases: [string, Uint8Array, RegExp][] = [
     ["a text", utf8("this is no snapshot"), /unexpected end/],
     ["a changed state", files({ "state.bin": "other" }), /checksum of state.bin/],

@@ -30,8 +30,7 @@ export async function snapshotStorage(url: string, env: NodeJS.ProcessEnv = proc
       .filter(Boolean)
       .join(":");
   return withEscaped({
-    set: (name, bytes) =>
-      redis.set(keyOf(name), Buffer.from(PREFIX + Buffer.from(bytes).toString("base64"))).catch(failed),
+    set: (name, bytes) => redis.set(keyOf(name), Buffer.from(PREFIX + bytes.toBase64())).catch(failed),
     async get(name) {
       const bytes = await redis.get(keyOf(name)).catch(failed);
       const text = Buffer.from(bytes ?? []).toString("latin1");

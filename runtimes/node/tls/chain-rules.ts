@@ -2,7 +2,6 @@
 // only the name, key and name constraints from a trusted certificate. Bun accepts SHA-1 and the shortest RSA keys.
 // Every TLS client loads this file, so it reads the few fields itself, without the large ASN.1 library.
 import type { X509Certificate } from "node:crypto";
-import { hex } from "../../../src/util/bytes.ts";
 
 /** What the peer is in this connection. */
 export type TlsRole = "server" | "client";
@@ -42,7 +41,7 @@ export function weakness(path: readonly X509Certificate[]): string | null {
     if ((each.publicKey.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN) < RSA_BITS_MIN)
       return `${nameOf(each)} has an RSA key that is too short`;
     const algorithm = inside(inside(derValues(each.raw)[0])[1])[0];
-    if (depth < path.length - 1 && WEAK_SIGNATURE.test(hex(algorithm?.content ?? new Uint8Array())))
+    if (depth < path.length - 1 && WEAK_SIGNATURE.test((algorithm?.content ?? new Uint8Array()).toHex()))
       return `${nameOf(each)} is signed with SHA-1 or MD5`;
   }
   return null;
@@ -88,13 +87,13 @@ function issuerFault(issuer: X509Certificate, below: readonly X509Certificate[],
   if (limits === undefined ? !isOldRoot : flag?.tag !== 0x01 || flag.content[0] === 0) return "is not a CA";
   const lengthMax = length?.content.reduce((sum, byte) => sum * 256 + byte, 0) ?? Infinity;
   if (below.filter((each) => each.subject !== each.issuer).length > lengthMax) return "allows fewer intermediates";
-  const isFor = ({ content }: DerValue): boolean => [ANY_USAGE, USAGES[role]].includes(hex(content));
+  const isFor = ({ content }: DerValue): boolean => [ANY_USAGE, USAGES[role]].includes(content.toHex());
   return usages === undefined || inside(usages).some(isFor) ? null : `is not a CA for ${role}s`;
 }
 
 /** All name constraints of a path, for comparing. "" if it has none. */
 export const nameConstraintsOf = (path: readonly X509Certificate[]): string =>
-  path.map((each) => hex(extensionsOf(each).get(NAME_CONSTRAINTS)?.content ?? new Uint8Array())).join("");
+  path.map((each) => (extensionsOf(each).get(NAME_CONSTRAINTS)?.content ?? new Uint8Array()).toHex()).join("");
 
 function extensionsOf({ raw }: X509Certificate): Map<string, Extension> {
   const fields = inside(inside(derValues(raw)[0])[0]);
@@ -102,7 +101,7 @@ function extensionsOf({ raw }: X509Certificate): Map<string, Extension> {
   for (const each of inside(inside(fields.find(({ tag }) => tag === 0xa3))[0])) {
     const [id, second, third] = inside(each) as [DerValue, DerValue, DerValue?];
     const isCritical = third !== undefined && second.content[0] !== 0;
-    found.set(hex(id.content), { isCritical, content: (third ?? second).content });
+    found.set(id.content.toHex(), { isCritical, content: (third ?? second).content });
   }
   return found;
 }

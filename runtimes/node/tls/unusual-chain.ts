@@ -21,7 +21,6 @@ import {
 } from "@peculiar/asn1-x509";
 import { parseCertificate } from "../../../src/features/ca/pki/certificate.ts";
 import { findExtension } from "../../../src/features/ca/pki/subject.ts";
-import { hex } from "../../../src/util/bytes.ts";
 import { isCurrent, type TlsRole, violation } from "./chain-rules.ts";
 import { hasSigned, sentChain } from "./deno-chain.ts";
 import { REFUSES_CA_AS_LEAF } from "../workarounds.ts";
@@ -91,7 +90,7 @@ const usagesOf = (certificate: X509Certificate): string[] | undefined =>
 
 const isStrongSignature = ({ algorithm, parameters }: AlgorithmIdentifier): boolean =>
   algorithm === RSA_PSS
-    ? STRONG_PSS.test(hex(new Uint8Array(parameters ?? new ArrayBuffer(0))))
+    ? STRONG_PSS.test(new Uint8Array(parameters ?? new ArrayBuffer(0)).toHex())
     : STRONG_SIGNATURE.test(algorithm);
 
 function hasStrongKey({ publicKey }: X509Certificate): boolean {

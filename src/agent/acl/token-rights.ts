@@ -7,7 +7,7 @@ import { type TokenRecords, withoutIdentities } from "../../acl/rule-sources.ts"
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { OperationalError } from "../../types/error.ts";
-import { hex, utf8 } from "../../util/bytes.ts";
+import { utf8 } from "../../util/bytes.ts";
 
 /** The shortest pause between two refreshes of watched rights. */
 const REFRESH_MIN_MS = 1000;
@@ -79,7 +79,9 @@ export class TokenRights implements Rights {
         all && this.#rules.coversIdentities ? withoutIdentities(all) : all,
         DECIDING_FIELDS,
       );
-      this.#fingerprint = hex(sha256(utf8(this.#rules.fingerprint + records)).subarray(0, 12));
+      this.#fingerprint = sha256(utf8(this.#rules.fingerprint + records))
+        .subarray(0, 12)
+        .toHex();
     }
     return this.#fingerprint;
   }

@@ -15,7 +15,7 @@ import {
 } from "../../rpc/sealed-peers.ts";
 import { OperationalError } from "../../types/error.ts";
 import { assert } from "../../util/assert.ts";
-import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
+import { decodeBase64 } from "../../util/base64.ts";
 import { equal, text, utf8 } from "../../util/bytes.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { blobPath } from "../../host/blob-path.ts";
@@ -28,7 +28,7 @@ const KEY_BYTES: readonly number[] = [16, 24, 32];
 export function checkedKey(given: string): string {
   try {
     const key = decodeBase64(given);
-    if (KEY_BYTES.includes(key.length)) return encodeBase64(key);
+    if (KEY_BYTES.includes(key.length)) return key.toBase64();
   } catch {
     // Invalid base64 gets the same error.
   }
@@ -140,7 +140,7 @@ export class Encryption {
 
   /** The keys in base64, primary key first. Empty without encryption. */
   get keys(): readonly string[] {
-    return this.#seal?.ring.map(({ bytes }) => encodeBase64(bytes)) ?? [];
+    return this.#seal?.ring.map(({ bytes }) => bytes.toBase64()) ?? [];
   }
 
   /** Adds a key, so that calls sealed with it are accepted. @throws OperationalError */
@@ -206,7 +206,7 @@ export class Encryption {
       return keys;
     }
     if (given === null) return [];
-    await platform.blobs.write(KEYRING_BLOB, utf8(`${JSON.stringify([encodeBase64(given)])}\n`));
+    await platform.blobs.write(KEYRING_BLOB, utf8(`${JSON.stringify([given.toBase64()])}\n`));
     return [given];
   }
 }

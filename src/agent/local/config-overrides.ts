@@ -3,7 +3,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { StoredTable, TableStorage } from "../../platform.ts";
-import { hex, text, utf8 } from "../../util/bytes.ts";
+import { text, utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { LocalChange, LocalState } from "./local-state.ts";
 import type { LocalCheckRegistration, LocalServiceRegistration } from "./registration.ts";
@@ -25,7 +25,7 @@ interface Row {
 type Definitions = Pick<AgentConfig, "services" | "checks">;
 
 const hashOf = ({ services, checks }: Definitions): string =>
-  services.length + checks.length === 0 ? "" : hex(sha256(utf8(stringifyJson([services, checks]))));
+  services.length + checks.length === 0 ? "" : sha256(utf8(stringifyJson([services, checks]))).toHex();
 
 /** The overrides of one agent. */
 export class ConfigOverrides {

@@ -4,7 +4,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { type AggregateStatus, aggregateStatus } from "../../check/status-and-thresholds.ts";
 import { defaultPort } from "../../types/default-port.ts";
 import type { HealthCheck, NodeService, ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
-import { hex, utf8 } from "../../util/bytes.ts";
+import { utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { userMap } from "../../util/user-map.ts";
 import type { LocalState } from "./local-state.ts";
@@ -63,7 +63,9 @@ export function hashedAgentService(
   datacenter: string,
 ): AgentServiceReply & { ContentHash: string } {
   const shown = agentService(service, datacenter);
-  const hash = hex(sha256(utf8(stringifyJson(shown))).subarray(0, 8));
+  const hash = sha256(utf8(stringifyJson(shown)))
+    .subarray(0, 8)
+    .toHex();
   return { ...shown, ContentHash: hash };
 }
 

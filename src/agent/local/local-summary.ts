@@ -9,7 +9,7 @@ import type { StateStore } from "../../state/store.ts";
 import { nodeChecksTopic } from "../../state/tables/checks.ts";
 import { nodeTopic } from "../../state/topic.ts";
 import { OperationalError } from "../../types/error.ts";
-import { hex, text, utf8 } from "../../util/bytes.ts";
+import { text, utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isInSync, type NodeIdentity } from "./catalog-diff.ts";
 import { countsOf, LocalBytes, type LocalSize } from "./local-size.ts";
@@ -181,7 +181,7 @@ export class LocalSummary {
 
   get #settings(): string {
     const { identity, settings } = this.#options;
-    return hex(sha256(utf8(stringifyJson([identity(), settings()]))));
+    return sha256(utf8(stringifyJson([identity(), settings()]))).toHex();
   }
 
   /** Writes only what is news. If storage takes no writes, it takes none of the changes that the row is about. */

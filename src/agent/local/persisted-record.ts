@@ -18,7 +18,7 @@ import {
   object,
   string,
 } from "../../util/decode-json.ts";
-import { hex, text, utf8 } from "../../util/bytes.ts";
+import { text, utf8 } from "../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../util/json.ts";
 import type { LocalCheck, LocalService } from "./local-state.ts";
 
@@ -178,14 +178,14 @@ export function encodeState(state: PersistedState): Uint8Array {
 /** Encodes a record as a line of JSON, followed by a line with its SHA-256. */
 export function seal(record: object): Uint8Array {
   const line = `${stringifyJson(record)}\n`;
-  return utf8(`${line}sha256:${hex(sha256(utf8(line)))}\n`);
+  return utf8(`${line}sha256:${sha256(utf8(line)).toHex()}\n`);
 }
 
 /** Decodes a record. @throws Error if the checksum does not match or the record has the wrong shape. */
 export function decodeRecord<T>(decoder: Decoder<T>, bytes: Uint8Array): T {
   const all = text(bytes);
   const at = all.lastIndexOf("sha256:");
-  if (at < 0 || all.slice(at) !== `sha256:${hex(sha256(utf8(all.slice(0, at))))}\n`) {
+  if (at < 0 || all.slice(at) !== `sha256:${sha256(utf8(all.slice(0, at))).toHex()}\n`) {
     throw new Error("checksum mismatch: the file is damaged");
   }
   return decode(decoder, parseJson(all.slice(0, at)));

@@ -9,7 +9,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
-import { hex, utf8 } from "../../util/bytes.ts";
+import { utf8 } from "../../util/bytes.ts";
 import type { Decoder } from "../../util/decode-json.ts";
 import { messageOf } from "../../util/error-reason.ts";
 import type { LocalChange, LocalCheck, LocalService, LocalState } from "./local-state.ts";
@@ -363,7 +363,7 @@ export class LocalPersistence {
 
 /** The name of the blob for a service or check in a folder. */
 export function blobName(prefix: string, id: string): string {
-  return prefix + hex(sha256(utf8(id)));
+  return prefix + sha256(utf8(id)).toHex();
 }
 
 function failureOf(path: string, error: unknown): OperationalError {

@@ -2,7 +2,6 @@
 // spoke cannot be called, so its hub represents it in the datacenter. Spokes also send a plain `ping`, which the
 // hub's platform answers with `pong` even during hibernation.
 import type { MemberEventKind, MemberStatus, MemberView, Tags, ProtocolVersions } from "../../gossip/types.ts";
-import { encodeBase64 } from "../../util/base64.ts";
 import {
   bool,
   bytes,
@@ -54,7 +53,7 @@ export const CLOSED = { left: 4000, replaced: 4001, silent: 4002, refused: 4003 
 
 /** Encodes a message as JSON, with bytes in base64. */
 export function encodeMessage(message: SpokeMessage | HubMessage): string {
-  return JSON.stringify(message, (_key, value: unknown) => (value instanceof Uint8Array ? encodeBase64(value) : value));
+  return JSON.stringify(message, (_key, value: unknown) => (value instanceof Uint8Array ? value.toBase64() : value));
 }
 
 /** Decodes a spoke's message. Returns null if it is invalid. */

@@ -3,13 +3,13 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { WatchDefinition } from "../../config/definitions/watch-definition.ts";
 import type { StoredTable } from "../../platform.ts";
-import { hex, text, utf8 } from "../../util/bytes.ts";
+import { text, utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 
 const ROW = "delivered";
 
 /** A hash that stands for a watch or a value. A watch's definition may hold a token. */
-export const digestOf = (json: string): string => hex(sha256(utf8(json)).subarray(0, 16));
+export const digestOf = (json: string): string => sha256(utf8(json)).subarray(0, 16).toHex();
 
 /** One mark for each watch. They share a row, so that the marks of removed watches go with the next write. */
 export class DeliveredValues {

@@ -1,5 +1,4 @@
 // `keygen`: generates a gossip encryption key.
-import { encodeBase64 } from "../../util/base64.ts";
 import type { CliCommand } from "../command.ts";
 
 export const keygen: CliCommand = {
@@ -7,7 +6,7 @@ export const keygen: CliCommand = {
   synopsis: "Generates a gossip encryption key",
   help: `Prints 32 random bytes in base64, for "encrypt" in the configuration.`,
   async run(call) {
-    call.print(encodeBase64(call.io.random(32)));
+    call.print(call.io.random(32).toBase64());
     return 0;
   },
 };

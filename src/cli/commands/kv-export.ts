@@ -1,7 +1,6 @@
 // `kv export`: a tree as JSON, for `kv import`.
 import type { KeyValue } from "../../client/types.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
-import { encodeBase64 } from "../../util/base64.ts";
 import { CliError, type CliCommand } from "../command.ts";
 import { readTree } from "../kv-tree.ts";
 import { printable } from "../escape-control-characters.ts";
@@ -53,5 +52,5 @@ function entryText({ Key, Flags, Value, ExpiresAt }: KeyValue): string {
   // Consul's import would ignore the expiry time, and keep the key for ever. Flags in quotes make it refuse the file.
   const flags = ExpiresAt ? `"${Flags}"` : Flags;
   const expiry = ExpiresAt ? `,\n\t\t"ExpiresAt": ${JSON.stringify(ExpiresAt)}` : "";
-  return `\t{\n\t\t"key": ${JSON.stringify(Key)},\n\t\t"flags": ${flags},\n\t\t"value": "${encodeBase64(Value)}"${expiry}\n\t}`;
+  return `\t{\n\t\t"key": ${JSON.stringify(Key)},\n\t\t"flags": ${flags},\n\t\t"value": "${Value.toBase64()}"${expiry}\n\t}`;
 }

@@ -2,7 +2,6 @@
 import { checkedPrefix } from "../../client/kv/prefix.ts";
 import type { KeyValue } from "../../client/types.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
-import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { CliError, type CliCommand, type Invocation } from "../command.ts";
 import { printableLine } from "../escape-control-characters.ts";
@@ -58,7 +57,7 @@ the keys.
     if (entry === null) throw new CliError(`Error! No key exists at: ${key}`);
     if (flags.bool("detailed")) call.print(details(entry, flags.bool("base64")));
     else {
-      call.io.stdout(flags.bool("base64") ? encodeBase64(entry.Value) : entry.Value);
+      call.io.stdout(flags.bool("base64") ? entry.Value.toBase64() : entry.Value);
       call.print("");
     }
     return 0;
@@ -82,14 +81,14 @@ async function printTree(call: Invocation, prefix: string): Promise<void> {
         call.print(details(entry, base64));
       } else {
         call.io.stdout(`${printableLine(entry.Key)}:`);
-        call.io.stdout(base64 ? encodeBase64(entry.Value) : entry.Value);
+        call.io.stdout(base64 ? entry.Value.toBase64() : entry.Value);
         call.print("");
       }
     }
 }
 
 function details(entry: KeyValue, base64: boolean): string {
-  const value = base64 ? encodeBase64(entry.Value) : text(entry.Value);
+  const value = base64 ? entry.Value.toBase64() : text(entry.Value);
   // A value of several lines continues in its column.
   const [first = "", ...more] = value.replace(/\r?\n$/, "").split(/\r?\n/);
   const table = wideColumns([

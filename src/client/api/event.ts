@@ -1,5 +1,5 @@
 // User events: https://developer.hashicorp.com/consul/api-docs/event
-import { decodeBase64, serializable } from "../json.ts";
+import { serializable } from "../json.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
 import { segment } from "../transport.ts";
 import type { UserEvent } from "../types.ts";
@@ -22,7 +22,7 @@ type WireEvent = Omit<UserEvent, "Payload"> & { Payload: string | null };
 
 export function eventArea(transport: Transport): EventArea {
   const decode = (event: WireEvent): UserEvent =>
-    serializable({ ...event, Payload: decodeBase64(event.Payload ?? "") });
+    serializable({ ...event, Payload: Uint8Array.fromBase64(event.Payload ?? "") });
   return {
     async fire(name, payload, { node, service, tag, ...options } = {}) {
       const query = { node, service, tag };

@@ -1,6 +1,5 @@
 // Decodes the answers of a followed tree. A value is decoded again only when it has changed.
 import type { KeyFields } from "../../types/key-fields.ts";
-import { decodeBase64 } from "../json.ts";
 import type { Decode } from "../replica/decoder.ts";
 import type { Codec } from "./codec.ts";
 import type { WireKeyValue } from "./wire.ts";
@@ -25,7 +24,7 @@ export function treeDecoder<T>(prefix: string, codec: Codec<T>): Decode<WireKeyV
     if (old && old.entry.Value === Value) return old;
     const name = Key.slice(prefix.length);
     try {
-      return { name, entry, good: { value: codec.decode(decodeBase64(Value ?? "")) } };
+      return { name, entry, good: { value: codec.decode(Uint8Array.fromBase64(Value ?? "")) } };
     } catch (cause) {
       // Web UIs make a folder by writing such a key.
       if (!Value && Key.endsWith("/")) return { name, entry };

@@ -1,7 +1,7 @@
 // An entry as the agent sends it.
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { Indexed } from "../../types/records.ts";
-import { decodeBase64, serializable } from "../json.ts";
+import { serializable } from "../json.ts";
 import type { KeyValue } from "../types.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "KeyValue has it as ExpiresAt, and decoded values as expiresAt" }>;
@@ -13,7 +13,7 @@ export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {
 
 /** Decodes an entry's base64 value. */
 export function decodeEntry(entry: WireKeyValue): KeyValue {
-  return serializable({ ...entry, Value: decodeBase64(entry.Value ?? "") });
+  return serializable({ ...entry, Value: Uint8Array.fromBase64(entry.Value ?? "") });
 }
 
 /** An entry's deadline in epoch milliseconds, as a field to spread. A lasting key has none. */

@@ -12,7 +12,7 @@ import type { StateStore } from "../../state/store.ts";
 import { ACL_TOKENS_TOPIC } from "../../state/tables/acl-tokens.ts";
 import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, StoredToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
-import { hex, utf8 } from "../../util/bytes.ts";
+import { utf8 } from "../../util/bytes.ts";
 import { finish, type Work } from "../../util/interruptible-work.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../endpoint.ts";
 import type { ForPrimary } from "../federation.ts";
@@ -171,7 +171,7 @@ const FNV_128_BASIS = "6c62272e07bb014262b821756295c58d";
 /** The policy that a template stands for, named as in Consul. @throws OperationalError `invalid-request` */
 export function syntheticPolicy(template: string, variables?: AclTemplateVariables, Datacenters?: string[]): AclPolicy {
   const preview = previewTemplate(template, variables);
-  const ID = hex(utf8(preview.Rules)) + FNV_128_BASIS;
+  const ID = utf8(preview.Rules).toHex() + FNV_128_BASIS;
   const policy = { ...preview, ID, Name: `synthetic-policy-${ID}`, ...(Datacenters && { Datacenters }) };
   return { ...policy, Hash: policyHash(policy) };
 }

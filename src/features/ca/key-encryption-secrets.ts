@@ -6,8 +6,8 @@ import type { Agent } from "../../agent/agent.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { CaRecord, WrappedKey } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
-import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
-import { concat, hex, text, utf8 } from "../../util/bytes.ts";
+import { decodeBase64 } from "../../util/base64.ts";
+import { concat, text, utf8 } from "../../util/bytes.ts";
 import { type KeyExchange, loadPki } from "./pki/index.ts";
 
 /** These paths are under /raft/, which TLS restricts to servers. */
@@ -17,7 +17,10 @@ const OFFER_PATH = "/raft/1/ca-offer";
 const CALL_MS = 1500;
 const SECRET_ID = /^[\da-f]{32}$/;
 
-const idOf = (secret: Uint8Array): string => hex(sha256(concat([utf8("proconsul ca secret"), secret]))).slice(0, 32);
+const idOf = (secret: Uint8Array): string =>
+  sha256(concat([utf8("proconsul ca secret"), secret]))
+    .toHex()
+    .slice(0, 32);
 const fileOf = (id: string): string => `connect-ca-${id}.secret`;
 
 /** The secrets of one server. */
@@ -78,7 +81,7 @@ export class CaSecrets {
   }
 
   #save(secret: Uint8Array): Promise<void> {
-    return this.#agent.platform.blobs.write(fileOf(idOf(secret)), utf8(`${encodeBase64(secret)}\n`));
+    return this.#agent.platform.blobs.write(fileOf(idOf(secret)), utf8(`${secret.toBase64()}\n`));
   }
 
   /** A damaged file counts as missing, so another server's copy replaces it. */

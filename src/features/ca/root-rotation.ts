@@ -3,7 +3,6 @@ import type { CaSettings } from "../../config/ca-settings.ts";
 import type { Platform } from "../../platform.ts";
 import type { CaRecord, StoredRoot } from "../../types/ca.ts";
 import { refused } from "../../types/error.ts";
-import { hex } from "../../util/bytes.ts";
 import { trustDomain } from "./endpoints.ts";
 import { type Authority, loadPki, type Terms } from "./pki/index.ts";
 
@@ -15,7 +14,7 @@ type Source = Pick<Platform, "wall" | "random">;
 
 /** The terms of a certificate that starts now. Serial numbers are random, so signing needs no log entry. */
 export function termsUntil(source: Source, notAfterMs: number): Terms {
-  return { serial: BigInt(`0x01${hex(source.random(15))}`), notBeforeMs: source.wall() - CLOCK_SKEW_MS, notAfterMs };
+  return { serial: BigInt(`0x01${source.random(15).toHex()}`), notBeforeMs: source.wall() - CLOCK_SKEW_MS, notAfterMs };
 }
 
 /** When the leader replaces a root. */
@@ -34,7 +33,7 @@ export async function newRoot(
   const pki = await loadPki();
   if (settings.rootCert !== "" && settings.privateKey === "") throw refused("RootCert needs its PrivateKey");
   const key = settings.privateKey || (await pki.generateKey(settings.keyKind));
-  const tag = hex(source.random(5));
+  const tag = source.random(5).toHex();
   const pem =
     settings.rootCert ||
     (await pki.createAuthority(key, {

@@ -7,7 +7,6 @@ import type { RegisteredService, RegistrationTarget } from "../../client/registr
 import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "../../client/retries-and-timeouts.ts";
 import type { ClientError } from "../../client/transport.ts";
 import { errorMeans } from "../../types/error-phrases.ts";
-import { hex } from "../../util/bytes.ts";
 import { isDiscovered, limited, mayPass, type Means, PAUSE_MS, untilCatalog } from "./catalog.ts";
 import { durationText } from "./flags.ts";
 import type { ProgramProbe } from "./probe.ts";
@@ -53,7 +52,7 @@ export class Presence {
   constructor(means: Means, options: PresenceOptions) {
     this.#means = means;
     this.#options = options;
-    this.#mark = hex(means.io.random(4));
+    this.#mark = means.io.random(4).toHex();
     const ttlMs = BEATS_PER_TTL * options.intervalMs;
     const times = {
       TTL: durationText(ttlMs),

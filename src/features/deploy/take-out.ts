@@ -6,7 +6,6 @@ import { errorText } from "../../cli/error-text.ts";
 import { TimeoutError } from "../../client/clock.ts";
 import type { ServiceEntry } from "../../client/types.ts";
 import { URL_NODE } from "../../types/url-node.ts";
-import { hex } from "../../util/bytes.ts";
 import { faultsOf, isDiscovered, isHealthy, limited, type Means, nameOf, untilCatalog } from "./catalog.ts";
 import { durationText } from "./flags.ts";
 
@@ -73,7 +72,7 @@ async function round(
 ): Promise<readonly string[] | null | "contested"> {
   const { io, client } = means;
   const { id, service } = drain;
-  const intentId = INTENT + hex(io.random(8));
+  const intentId = INTENT + io.random(8).toHex();
   const isOwn = ({ CheckID }: Check): boolean => CheckID === intentId;
   let mustUndo = false;
   let isOut = false;

@@ -7,7 +7,7 @@ import { blobName } from "../../agent/local/persistence.ts";
 import { checkSpec } from "../../check/spec-from-definition.ts";
 import type { Blobs } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
-import { hex, isUuid, text, utf8 } from "../../util/bytes.ts";
+import { isUuid, text, utf8 } from "../../util/bytes.ts";
 import { decode, DecodeError, map, string } from "../../util/decode-json.ts";
 import { isJson, parseJson } from "../../util/json.ts";
 import { checkFile, serviceFile, stateFile } from "./consul/agent-files.ts";
@@ -49,7 +49,7 @@ export async function takeOver(given: ReadonlyMap<string, Uint8Array>, blobs: Bl
   const all = new Map(
     files.map(([path, bytes]) => {
       const blob = convert(path, bytes);
-      return [blob.name, { ...blob, digest: hex(sha256(bytes)) }];
+      return [blob.name, { ...blob, digest: sha256(bytes).toHex() }];
     }),
   );
   // An agent that has already run keeps its ID, because other agents know it by that.
@@ -80,7 +80,7 @@ export async function takeOver(given: ReadonlyMap<string, Uint8Array>, blobs: Bl
 /** Changes when Consul starts, because it then logs its members. What it logs while it shuts down does not count. */
 function runOf(log: Uint8Array | undefined): string | undefined {
   const joins = text(log ?? utf8("")).match(/^alive: .*\n/gm);
-  return joins === null ? undefined : hex(sha256(utf8(joins.join(""))));
+  return joins === null ? undefined : sha256(utf8(joins.join(""))).toHex();
 }
 
 const folderOf = (path: string): string => path.slice(0, path.lastIndexOf("/") + 1);

@@ -2,8 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { GENERATION_URI, serverName } from "../../rpc/tls-policy.ts";
-import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
-import { hex } from "../../util/bytes.ts";
+import { decodeBase64 } from "../../util/base64.ts";
 import { type Authority, loadPki, type Terms } from "../ca/pki/index.ts";
 import type { HeldCertificate } from "./init-files.ts";
 
@@ -30,7 +29,7 @@ export type SignedCertificate = Omit<HeldCertificate, "key"> & { readonly genera
 function termsOf(host: SigningHost, lifeMs: number): Terms {
   const nowMs = host.wall();
   return {
-    serial: BigInt(`0x1${hex(host.random(16))}`),
+    serial: BigInt(`0x1${host.random(16).toHex()}`),
     notBeforeMs: nowMs - BACKDATED_MS,
     notAfterMs: nowMs + lifeMs,
   };
@@ -44,7 +43,7 @@ export const isValid = ({ notBeforeMs, notAfterMs }: SignedCertificate, nowMs: n
 export async function newAuthority(host: SigningHost): Promise<string> {
   const pki = await loadPki();
   const key = await pki.generateKey();
-  const commonName = `Proconsul Agent CA ${hex(host.random(6))}`;
+  const commonName = `Proconsul Agent CA ${host.random(6).toHex()}`;
   return (await pki.createAuthority(key, { ...termsOf(host, AUTHORITY_MS), commonName })) + key;
 }
 
@@ -52,7 +51,7 @@ export async function newAuthority(host: SigningHost): Promise<string> {
 export async function newDatacenterKeys(
   host: SigningHost,
 ): Promise<{ authority: string; gossipKey: string; caSecrets: string[] }> {
-  const newKey = (): string => encodeBase64(host.random(KEY_BYTES));
+  const newKey = (): string => host.random(KEY_BYTES).toBase64();
   return { authority: await newAuthority(host), gossipKey: newKey(), caSecrets: [newKey()] };
 }
 

@@ -3,7 +3,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { invalid } from "../../types/error.ts";
 import { decodeBase64, decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
-import { concat, equal, hex, text, utf8 } from "../../util/bytes.ts";
+import { concat, equal, text, utf8 } from "../../util/bytes.ts";
 import { WORKER_PREFIX } from "./worker/invitation.ts";
 
 /** What an invitation says. */
@@ -33,7 +33,7 @@ export const CHECKSUM_BYTES = 4;
 export const checksumOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarray(0, CHECKSUM_BYTES);
 
 /** What the store keeps of a secret or a public key. */
-export const digestOf = (bytes: Uint8Array): string => hex(sha256(bytes));
+export const digestOf = (bytes: Uint8Array): string => sha256(bytes).toHex();
 
 /** One word, without characters that a shell reads. */
 export function formatInvitation({

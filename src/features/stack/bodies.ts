@@ -1,6 +1,6 @@
 // Makes bodies comparable.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { hex, utf8 } from "../../util/bytes.ts";
+import { utf8 } from "../../util/bytes.ts";
 import { isObject } from "../../util/is-object.ts";
 import { type RecordBody, idOf, type Named } from "./types.ts";
 
@@ -40,7 +40,11 @@ function sortedText(value: unknown): string {
 
 /** It is stored in the stack's ledger, so the same record must give the same hash in later versions. */
 export const hashOf = (named: Named, body: RecordBody | null): string =>
-  body === null ? ABSENT : hex(sha256(utf8(`${idOf(named)}\n${sortedText(body)}`)).subarray(0, HASH_BYTES));
+  body === null
+    ? ABSENT
+    : sha256(utf8(`${idOf(named)}\n${sortedText(body)}`))
+        .subarray(0, HASH_BYTES)
+        .toHex();
 
 /** The objects in a field that may be absent. */
 export const listIn = (body: RecordBody | null | undefined, field: string): RecordBody[] =>

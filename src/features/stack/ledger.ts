@@ -3,7 +3,7 @@
 import { CliError } from "../../cli/cli-error.ts";
 import type { WireKeyValue } from "../../client/kv/requests.ts";
 import type { Transport } from "../../client/transport.ts";
-import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
+import { decodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { isObject } from "../../util/is-object.ts";
 import { quote } from "../../util/quote.ts";
@@ -165,7 +165,7 @@ export class Ledger {
     }
     const keys = new Map(own.map(({ key }) => [key.name, key]));
     return [...pages].flatMap(([name, ids]): [RecordWrite, Present | undefined][] => {
-      const Value = encodeBase64(utf8(pageText(heading, ids, entries)));
+      const Value = utf8(pageText(heading, ids, entries)).toBase64();
       if (ids.length > 0 && keys.get(name)?.body["Value"] === Value) return [];
       return [[{ kind: "key", name, body: ids.length === 0 ? null : { Value } }, keys.get(name)]];
     });

@@ -1,5 +1,5 @@
 // Values from the environment. They are in a record's body only while a command runs.
-import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
+import { decodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { foldSnake } from "../../util/decode-json.ts";
 import { isSecret, secretPaths } from "../../util/secrets.ts";
@@ -29,7 +29,7 @@ export const bodyWith = (
 export const bodyIn = (record: StackRecord, variables: Variables): RecordBody =>
   bodyWith(record, ({ variable }) => {
     const value = variables[variable] ?? "";
-    return record.kind === "key" ? encodeBase64(utf8(value)) : value;
+    return record.kind === "key" ? utf8(value).toBase64() : value;
   });
 
 /** Returns a function that hides the records' secrets in a text, such as a server's error. */

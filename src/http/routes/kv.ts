@@ -5,7 +5,6 @@ import { kvDelete, type KvDeleteArgs, kvGet, kvKeys, kvList, kvPut, type KvPutAr
 import { invalid, OperationalError } from "../../types/error.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry } from "../../types/records.ts";
-import { encodeBase64 } from "../../util/base64.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { parseTtl, TTL_HINT } from "../../util/ttl.ts";
 import { isTtlName } from "../../util/ttl-names.ts";
@@ -208,7 +207,7 @@ const shape = ({ LockIndex, Key, Flags, Value, Session, ExpiresAtMs, CreateIndex
   LockIndex,
   Key,
   Flags,
-  Value: Value.length === 0 ? null : encodeBase64(Value),
+  Value: Value.length === 0 ? null : Value.toBase64(),
   ...(Session === undefined ? {} : { Session }),
   ...expiresAtField(ExpiresAtMs),
   CreateIndex,
@@ -219,7 +218,7 @@ const shape = ({ LockIndex, Key, Flags, Value, Session, ExpiresAtMs, CreateIndex
 export function entryJson(stored: KVEntry): string {
   const { LockIndex, Key, Flags, Value, Session, ExpiresAtMs, CreateIndex, ModifyIndex } = stored;
   const deadline = ExpiresAtMs === undefined ? "" : `"ExpiresAt":"${expiresAt(ExpiresAtMs)}",`;
-  const value = Value.length === 0 ? "null" : `"${encodeBase64(Value)}"`;
+  const value = Value.length === 0 ? "null" : `"${Value.toBase64()}"`;
   const session = Session === undefined ? "" : `"Session":${stringifyJson(Session, false)},`;
   return `{"LockIndex":${LockIndex},"Key":${stringifyJson(Key, false)},"Flags":${Flags},"Value":${value},${session}${deadline}"CreateIndex":${CreateIndex},"ModifyIndex":${ModifyIndex}}`;
 }

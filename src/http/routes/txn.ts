@@ -14,7 +14,6 @@ import type {
 import { invalid, OperationalError } from "../../types/error.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { isAddedVerb } from "../../types/txn-verbs.ts";
-import { encodeBase64 } from "../../util/base64.ts";
 import { bytes, type Decoded, isAbsent, list, nullable, raw, string, uint64 } from "../../util/decode-json.ts";
 import { stringifyJson, stringifyWithoutBytes } from "../../util/json.ts";
 import { record, tenancy } from "../body-decoders.ts";
@@ -204,7 +203,7 @@ function resultShape(result: StoreTxnResult): object {
   if (!("KV" in result)) return result;
   const { Value, ExpiresAtMs } = result.KV;
   if (Value === null && ExpiresAtMs === undefined) return result;
-  const KV = { ...result.KV, Value: Value === null || Value.length === 0 ? null : encodeBase64(Value) };
+  const KV = { ...result.KV, Value: Value === null || Value.length === 0 ? null : Value.toBase64() };
   if (ExpiresAtMs === undefined) return { KV };
   const { ExpiresAtMs: _stored, ...fields } = KV;
   return { KV: { ...fields, ...expiresAtField(ExpiresAtMs) } };

@@ -3,7 +3,6 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { encodeBase64 } from "../../util/base64.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { flag, type Validator, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import { aclPartTopic, GRANT_FIELDS, linksForm, linkTopics } from "../acl/grant-form.ts";
@@ -21,7 +20,7 @@ export const aclTokenTopic = (key: string): string => `acl-token:${fold(key)}`;
 export const ACL_GLOBAL_TOKENS_TOPIC = "acl-global-tokens";
 
 /** Lookups compare digests, so their timing reveals nothing about a secret. */
-const secretDigest = (secret: string): string => encodeBase64(sha256(utf8(secret)));
+const secretDigest = (secret: string): string => sha256(utf8(secret)).toBase64();
 
 /** The form of a row in a command. */
 export const aclTokenForm: Validator<Unindexed<StoredToken>> = record<Unindexed<StoredToken>>({

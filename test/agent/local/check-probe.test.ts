@@ -7,7 +7,7 @@ import { probe, type ProbeMeans, type ProbeOutcome } from "../../../src/agent/lo
 import { boundedSpec } from "../../../src/check/defaults-and-limits.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import type { ExecOptions, ExecResult, Http2Place, HttpProbeRequest } from "../../../src/platform.ts";
-import { hex, utf8 } from "../../../src/util/bytes.ts";
+import { utf8 } from "../../../src/util/bytes.ts";
 import { noTiming } from "../../support/check-timing.ts";
 import { eventually } from "../../support/eventually.ts";
 import { PAGE, pagedBody } from "../../support/paged-body.ts";
@@ -329,7 +329,7 @@ test("gRPC check: the status follows the server's answer for the requested servi
   const http2 = {
     ping: () => never<void>(),
     post: async ({ address, tls }: Http2Place, path: string, _headers: object, body: Uint8Array) => {
-      asked.push([address, tls === null, path, hex(body)]);
+      asked.push([address, tls === null, path, body.toHex()]);
       return { headers: { ":status": "200", "grpc-status": "0" }, body: Uint8Array.of(0, 0, 0, 0, 2, 8, 1) };
     },
   };

@@ -2,7 +2,6 @@
 import { writeFileSync } from "node:fs";
 import { gzip } from "../../../runtimes/storage/gzip.ts";
 import { Archive } from "../../../src/features/backup/archive/archive-and-encryption.ts";
-import { encodeBase64 } from "../../../src/util/base64.ts";
 import { VERSION } from "../../../src/version.ts";
 import { ACL_COMMANDS } from "../../state/acl-fixtures.ts";
 import { CA_SET } from "../../state/ca-fixtures.ts";
@@ -16,6 +15,6 @@ const store = await writeSample(new Archive({ ...storage.access(KEY_A), gzip }, 
   ...Object.values(ACL_COMMANDS),
   CA_SET,
 ]);
-const objects = Object.fromEntries([...storage.objects].map(([name, bytes]) => [name, encodeBase64(bytes)]));
+const objects = Object.fromEntries([...storage.objects].map(([name, bytes]) => [name, bytes.toBase64()]));
 const recorded: Recorded = { index: store.lastIndex, hash: store.hash(), objects };
 writeFileSync(new URL(`${VERSION}.json`, RECORDED), `${JSON.stringify(recorded, null, 2)}\n`);

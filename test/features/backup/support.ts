@@ -8,12 +8,11 @@ import { runsOf, survey } from "../../../src/features/backup/archive/list-conten
 import type { ArchivePlace } from "../../../src/platform.ts";
 import type { StateStore } from "../../../src/state/store.ts";
 import type { ArchiveAccess, ObjectStorage } from "../../../src/types/object-storage.ts";
-import { encodeBase64 } from "../../../src/util/base64.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";
 
-export const KEY_A: string = encodeBase64(new Uint8Array(32).fill(1));
-export const KEY_B: string = encodeBase64(new Uint8Array(32).fill(2));
+export const KEY_A: string = new Uint8Array(32).fill(1).toBase64();
+export const KEY_B: string = new Uint8Array(32).fill(2).toBase64();
 
 export const BACKUP: BackupConfig = {
   to: "s3://bucket/path",

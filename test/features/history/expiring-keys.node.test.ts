@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { changeOf } from "../../../src/causes/changes.ts";
 import { BlockWriter } from "../../../src/features/history/journal/block.ts";
 import { historyUndo } from "../../../src/features/history/endpoints/search-undo-forget.ts";
-import { hex, utf8 } from "../../../src/util/bytes.ts";
+import { utf8 } from "../../../src/util/bytes.ts";
 import { joined } from "../../../src/util/pieces.ts";
 import { manage } from "../../agent/acl/fixture.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
@@ -245,7 +245,7 @@ test("a row without a deadline has the bytes of earlier versions", () => {
   const before = { LockIndex: 0, Key: "a", Flags: 1, Value: utf8("x"), CreateIndex: 2, ModifyIndex: 3 };
   writer.add(4, 5, "why", { table: "kv", key: "a", before, after: null });
   assert.deepEqual(
-    writer.take().map((column) => hex(joined(column))),
+    writer.take().map((column) => joined(column).toHex()),
     ["0405a26b76a1610d", "a37768790001c40178c00203c0"],
   );
 });

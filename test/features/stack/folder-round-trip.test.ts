@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { filesOf } from "../../../src/features/stack/folder/write.ts";
 import { bindingRuleName, idOf, type StackRecord } from "../../../src/features/stack/types.ts";
 import { kvKeyProblem } from "../../../src/http/routes/kv.ts";
-import { encodeBase64 } from "../../../src/util/base64.ts";
 import { concat, text, utf8 } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";
 import { recordsIn } from "./folder-files.ts";
@@ -34,7 +33,7 @@ function randomRecords(seed: number): StackRecord[] {
     return {
       kind: "key",
       name,
-      body: { Value: encodeBase64(isSecret ? utf8(SECRET) : value), ...marks },
+      body: { Value: (isSecret ? utf8(SECRET) : value).toBase64(), ...marks },
       ...(isSecret && { secrets: [{ path: ["Value"], variable: "SECRET" }] }),
       ...(random.below(8) === 0 && { isSeed: true }),
     };

@@ -3,13 +3,12 @@ import { describe, test } from "node:test";
 import { problemLines, report } from "../../../src/features/stack/report/index.ts";
 import { progressOf, usesColour } from "../../../src/features/stack/report/progress.ts";
 import type { PlannedChange, StackPlan } from "../../../src/features/stack/types.ts";
-import { encodeBase64 } from "../../../src/util/base64.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { parseJson } from "../../../src/util/json.ts";
 import { change, planOf } from "./plans.ts";
 
 const value = (content: string | Uint8Array | null) =>
-  content === null ? null : { Value: encodeBase64(typeof content === "string" ? utf8(content) : content) };
+  content === null ? null : { Value: (typeof content === "string" ? utf8(content) : content).toBase64() };
 const key = (
   name: string,
   before: Parameters<typeof value>[0],

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cipher } from "../../../runtimes/node/cipher.ts";
-import { equal, hex } from "../../../src/util/bytes.ts";
+import { equal } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";
 
 const bytes = (digits: string): Uint8Array =>
@@ -35,9 +35,9 @@ for (const [i, { key, nonce, aad, plain, sealed }] of VECTORS.entries())
     const made = cipher.key(bytes(key));
     const written = await made.seal(bytes(nonce), bytes(aad), bytes(plain), 3);
     assert.deepEqual([...written.subarray(0, 3)], [0, 0, 0]);
-    assert.equal(hex(written.subarray(3)), sealed);
+    assert.equal(written.subarray(3).toHex(), sealed);
     const opened = (await made.open(bytes(nonce), bytes(aad), bytes(sealed))) as Uint8Array;
-    assert.equal(hex(opened), plain);
+    assert.equal(opened.toHex(), plain);
   });
 
 for (const length of [0, 1, 15, 16, 2048, 2049, 65_536, 65_537, 1_000_000])

@@ -49,7 +49,7 @@ export const BACKUP_BUGS: readonly Bug[] = [
     "timeline-from-names",
     "a rebuilt datacenter takes the old archive for its own",
     "features/backup/server/continuous-backup",
-    "hex(platform.random(6))",
+    "platform.random(6).toHex()",
     "datacenter",
   ),
   bug(

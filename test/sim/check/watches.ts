@@ -8,7 +8,6 @@
 // (7) A client that keeps asking sees the last change.
 import type { StateStore } from "../../../src/state/store.ts";
 import type { Server } from "../../../src/server/server.ts";
-import { encodeBase64 } from "../../../src/util/base64.ts";
 import type { Checker, Sim, SimNode } from "../types.ts";
 import type { Followed, Reference } from "./reference.ts";
 
@@ -34,7 +33,7 @@ const kv = (prefix: string, isPrefix: boolean): Followed => ({
   digest: (state) => {
     const one = isPrefix ? null : state.kvGet(prefix).value;
     const entries = isPrefix ? state.kvList(prefix).value : one === null ? [] : [one];
-    return entries.map(({ Key, ModifyIndex, Value }) => `${Key}@${ModifyIndex}=${encodeBase64(Value)}`).join(" ");
+    return entries.map(({ Key, ModifyIndex, Value }) => `${Key}@${ModifyIndex}=${Value.toBase64()}`).join(" ");
   },
 });
 

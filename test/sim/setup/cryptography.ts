@@ -2,7 +2,7 @@
 // not replay. Here a certificate is JSON in PEM, and a key is a number. Nothing in a run tries to forge one.
 import { type Authority, type CertificateInfo, loadPki, type Pki } from "../../../src/features/ca/pki/index.ts";
 import type { Cipher } from "../../../src/platform.ts";
-import { decodeBase64, encodeBase64 } from "../../../src/util/base64.ts";
+import { decodeBase64 } from "../../../src/util/base64.ts";
 import { equal, text, utf8 } from "../../../src/util/bytes.ts";
 
 const TAG_BYTES = 16;
@@ -19,7 +19,7 @@ export interface ModelCertificate {
 }
 
 const pemOf = (label: string, content: unknown): string =>
-  `-----BEGIN ${label}-----\n${encodeBase64(utf8(JSON.stringify(content)))}\n-----END ${label}-----\n`;
+  `-----BEGIN ${label}-----\n${utf8(JSON.stringify(content)).toBase64()}\n-----END ${label}-----\n`;
 
 /** The bytes of each block in a PEM text. */
 export const blocksOf = (pem: string): Uint8Array[] =>

@@ -2,7 +2,6 @@
 import type { History } from "../../../src/types/journal.ts";
 import type { KVEntry } from "../../../src/types/records.ts";
 import type { OrderedMapSnapshot } from "../../../src/state/storage/ordered-map.ts";
-import { encodeBase64 } from "../../../src/util/base64.ts";
 import type { Committed, Reference } from "../check/reference.ts";
 import type { SimReply } from "../types.ts";
 import { Clients, rowsOf } from "./clients.ts";
@@ -79,7 +78,7 @@ export class Past extends Clients {
     const prefix = (writes.at(-1)?.split(" ")[1] ?? "none").slice(0, 3);
     const wanted = [...keys.scan(prefix, `${prefix}\uffff`)].map(([, { Key, Value, ModifyIndex, Session }]) => [
       Key,
-      encodeBase64(Value),
+      Value.toBase64(),
       ModifyIndex,
       Session,
     ]);

@@ -1,5 +1,4 @@
 // Reads a long list at any agent while its keys change, and compares it with what was committed at its index.
-import { encodeBase64 } from "../../../src/util/base64.ts";
 import type { Reference } from "../check/reference.ts";
 import type { Sim } from "../types.ts";
 import { Clients, indexOf, type KVRow, rowsOf } from "./clients.ts";
@@ -26,7 +25,7 @@ export class WideReads extends Clients {
         digest(
           [...state.kvSnapshot().scan(PREFIX, `${PREFIX}\uffff`)].map(([, row]) => ({
             ...row,
-            Value: encodeBase64(row.Value),
+            Value: row.Value.toBase64(),
           })),
         ),
     });

@@ -9,7 +9,6 @@ import type {
 import type { AclGrants } from "../../../types/acl.ts";
 import type { Indexed } from "../../../types/records.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
-import { hex } from "../../../util/bytes.ts";
 import { printableLine } from "../../escape-control-characters.ts";
 import type { FormattedResult } from "./shared-flags.ts";
 
@@ -26,7 +25,11 @@ export function fieldLines(fields: Fields, width: number = 14): string[] {
 /** The fields that -meta adds. */
 export function metaFields(meta: boolean, { Hash, CreateIndex, ModifyIndex }: Indexed & { Hash?: string }): Fields {
   if (!meta) return {};
-  return { Hash: Hash ? hex(decodeBase64(Hash)) : undefined, "Create Index": CreateIndex, "Modify Index": ModifyIndex };
+  return {
+    Hash: Hash ? decodeBase64(Hash).toHex() : undefined,
+    "Create Index": CreateIndex,
+    "Modify Index": ModifyIndex,
+  };
 }
 
 /** Indents each line. */

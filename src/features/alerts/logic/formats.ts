@@ -6,7 +6,7 @@ import { count } from "../../../causes/words.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { AlertMessage } from "../../../state/tables/alert-messages.ts";
 import type { AlertFormat } from "../../../types/alerts.ts";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { plain, rankOf } from "./finding.ts";
 
@@ -57,7 +57,7 @@ export function postOf(
   headers.push(["webhook-id", id], ["webhook-timestamp", seconds]);
   if (secret !== "") {
     const signature = hmac(sha256, decodeBase64(secret.replace("whsec_", "")), utf8(`${id}.${seconds}.${body}`));
-    headers.push(["webhook-signature", `v1,${encodeBase64(signature)}`]);
+    headers.push(["webhook-signature", `v1,${signature.toBase64()}`]);
   }
   return { url, headers, body };
 }

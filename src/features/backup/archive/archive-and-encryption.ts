@@ -4,7 +4,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { decode, encode } from "../../../codec/value.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Ahead, ArchiveAccess } from "../../../types/object-storage.ts";
-import { concat, equal, hex, utf8 } from "../../../util/bytes.ts";
+import { concat, equal, utf8 } from "../../../util/bytes.ts";
 import { ArchiveDamaged } from "./format.ts";
 
 /** What `ObjectStorage.list` returns, for a storage that has only whole names. */
@@ -61,7 +61,7 @@ export class Archive {
   }
 
   newId(): string {
-    return hex(this.#access.random(6));
+    return this.#access.random(6).toHex();
   }
 
   async pack(name: string, header: unknown, items: readonly Uint8Array[] = []): Promise<PackedObject> {
@@ -75,7 +75,7 @@ export class Archive {
     const body = key === undefined ? plain : await key.aead.seal(nonce, aadOf(path, isCompressed, head), plain, 0);
     const content = concat([MAGIC, encode([head, isCompressed, this.keyId, nonce, body] satisfies Envelope)]);
     const checksum = checksumOf(path, content);
-    return { name, bytes: concat([content, checksum]), digest: hex(checksum) };
+    return { name, bytes: concat([content, checksum]), digest: checksum.toHex() };
   }
 
   /** Returns null if the object does not exist. @throws ArchiveDamaged */
@@ -94,7 +94,7 @@ export class Archive {
     const envelope = decode(content.subarray(MAGIC.length), { views: true }) as Envelope;
     const [head, , keyId] = envelope;
     const header = decode(head, { ordinary: true }) as Header;
-    return { header, digest: hex(checksum), size: bytes.length, keyId, items: () => this.#open(name, envelope) };
+    return { header, digest: checksum.toHex(), size: bytes.length, keyId, items: () => this.#open(name, envelope) };
   }
 
   /** Reads an object that must exist. @throws ArchiveDamaged */

@@ -4,7 +4,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../../types/error.ts";
 import type { Aead, ArchiveKey } from "../../../types/object-storage.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
-import { hex, utf8 } from "../../../util/bytes.ts";
+import { utf8 } from "../../../util/bytes.ts";
 
 /** Parses a key file. @param source names it in errors. @throws OperationalError, which never quotes a key. */
 export function parseKeys(text: string, source: string, cipher: { key(bytes: Uint8Array): Aead }): ArchiveKey[] {
@@ -18,7 +18,7 @@ export function parseKeys(text: string, source: string, cipher: { key(bytes: Uin
     // A derived key is safe even if the same secret also encrypts gossip.
     const derive = (purpose: string): Uint8Array =>
       hmac(sha256, decodeBase64(line), utf8(`proconsul archive ${purpose}`));
-    keys.push({ id: hex(derive("id").subarray(0, 6)), aead: cipher.key(derive("key")), line });
+    keys.push({ id: derive("id").subarray(0, 6).toHex(), aead: cipher.key(derive("key")), line });
   }
   if (keys.length === 0) throw invalid("there is no key in it");
   return keys;

@@ -9,7 +9,6 @@ import type { ServerPart } from "../../../server/server-part.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { ArchiveKey } from "../../../types/object-storage.ts";
-import { hex } from "../../../util/bytes.ts";
 import type { Counter, Meter } from "../../../util/metric-instruments.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { Archive } from "../archive/archive-and-encryption.ts";
@@ -216,7 +215,7 @@ export class ContinuousBackup implements ServerPart {
     const { server, platform } = this.#options;
     while (!server.state.timeline?.ID) {
       try {
-        await server.write({ type: "timeline.start", id: hex(platform.random(6)) });
+        await server.write({ type: "timeline.start", id: platform.random(6).toHex() });
       } catch (error) {
         tenure.error = messageOf(error);
         await this.#options.timers.sleep(RETRY_MS);

@@ -4,7 +4,7 @@ import type { CliCommand, Invocation } from "../../../cli/command.ts";
 import { CliError, UsageError } from "../../../cli/command.ts";
 import { asciiFileText } from "../../../config/file-text.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
-import { hex, utf8 } from "../../../util/bytes.ts";
+import { utf8 } from "../../../util/bytes.ts";
 import type { Authority, CertificateInfo, Terms } from "../pki/index.ts";
 import { loadPki } from "../pki/index.ts";
 import { withoutOwnSecret } from "../../../util/shown-path.ts";
@@ -154,7 +154,7 @@ function termsOf({ flags, io }: Invocation, defaultDays: number): Terms {
   const days = flags.number("days", defaultDays);
   if (days < 1) throw new UsageError("-days must be at least 1");
   const now = io.wall();
-  return { serial: BigInt(`0x${hex(io.random(16))}`), notBeforeMs: now, notAfterMs: now + days * DAY_MS };
+  return { serial: BigInt(`0x${io.random(16).toHex()}`), notBeforeMs: now, notAfterMs: now + days * DAY_MS };
 }
 
 async function readAuthority({ io }: Invocation, caPath: string, keyPath: string): Promise<Authority> {

@@ -1,7 +1,6 @@
 // Certificate authorities: self-signed roots, leaf certificates and cross-signing (RFC 5280). The extensions match
 // those in the certificates that Consul makes.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { hexToBytes } from "@noble/hashes/utils.js";
 import * as x509 from "@peculiar/asn1-x509";
 import { invalid } from "../../../types/error.ts";
 import { equal } from "../../../util/bytes.ts";
@@ -107,7 +106,7 @@ async function certify(issuer: Issuer, content: Content, { serial, notBeforeMs, 
   const signatureAlgorithm = schemeOf(issuer.key);
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
-    serialNumber: toInteger(hexToBytes(serial.toString(16).padStart(40, "0"))),
+    serialNumber: toInteger(Uint8Array.fromHex(serial.toString(16).padStart(40, "0"))),
     signature: signatureAlgorithm,
     issuer: issuer.name,
     validity: new x509.Validity({ notBefore: new Date(notBeforeMs), notAfter: new Date(notAfterMs) }),

@@ -16,7 +16,6 @@ import {
   NameConstraints,
   SubjectKeyIdentifier,
 } from "@peculiar/asn1-x509";
-import { hex } from "../../../util/bytes.ts";
 import { fromDer, fromPem, toPem } from "./encoding.ts";
 import { commonNameOf, findExtension, readSubject } from "./subject.ts";
 import type { CertificateInfo } from "./types.ts";
@@ -49,7 +48,7 @@ function describe(der: Uint8Array): CertificateInfo {
   return {
     ...readSubject(subject, subjectPublicKeyInfo, extensions),
     pem: toPem("CERTIFICATE", der),
-    serial: BigInt(`0x0${hex(new Uint8Array(serialNumber))}`),
+    serial: BigInt(`0x0${new Uint8Array(serialNumber).toHex()}`),
     notBeforeMs: validity.notBefore.getTime().getTime(),
     notAfterMs: validity.notAfter.getTime().getTime(),
     issuerCommonName: commonNameOf(issuer),
@@ -63,5 +62,5 @@ function describe(der: Uint8Array): CertificateInfo {
 }
 
 function colonHex(bytes: ArrayBuffer | Uint8Array | undefined): string {
-  return bytes === undefined ? "" : hex(new Uint8Array(bytes)).replaceAll(/..(?!$)/g, "$&:");
+  return bytes === undefined ? "" : new Uint8Array(bytes).toHex().replaceAll(/..(?!$)/g, "$&:");
 }

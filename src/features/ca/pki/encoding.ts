@@ -1,7 +1,7 @@
 // PEM text (RFC 7468) and DER bytes, with errors that name the bad input but never quote it, since it may be a key.
 import { AsnConvert } from "@peculiar/asn1-schema";
 import { invalid } from "../../../types/error.ts";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
 import { concat } from "../../../util/bytes.ts";
 
 /** Bytes that Web Crypto accepts. */
@@ -9,7 +9,7 @@ export type Bytes = Uint8Array<ArrayBuffer>;
 
 /** Formats one PEM block, with a final newline. */
 export function toPem(label: string, der: Uint8Array): string {
-  return `-----BEGIN ${label}-----\n${encodeBase64(der).replaceAll(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
+  return `-----BEGIN ${label}-----\n${der.toBase64().replaceAll(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
 }
 
 interface Block {

@@ -2,7 +2,6 @@
 import { localTime } from "../../../cli/moment.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { columns } from "../../../cli/table.ts";
-import { decodeBase64 } from "../../../client/json.ts";
 import type { JournalRow } from "../../../types/journal.ts";
 import { clipped, recordLines, shortChange, valueLines } from "./text-diff.ts";
 
@@ -55,7 +54,7 @@ function keyChange(before: Side | null, after: Side): string {
   return parts.filter(Boolean).join(", ") || "rewritten";
 }
 
-const valueIn = (side: Side): Uint8Array => decodeBase64((side["Value"] as string | null) ?? "");
+const valueIn = (side: Side): Uint8Array => Uint8Array.fromBase64((side["Value"] as string | null) ?? "");
 
 const sizeText = (side: Side): string =>
   side["Withheld"] === "forgotten"

@@ -7,7 +7,6 @@ import { accessOf } from "../../../cli/access-flag.ts";
 import { protectionOf } from "../../../cli/restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
 import type { CommandClient } from "../../../client/command-client.ts";
-import { decodeBase64 } from "../../../client/json.ts";
 import { segments } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";
 import type { KeyRange } from "../../../state/command.ts";
@@ -107,7 +106,9 @@ async function pastKeys(
       .catch((other: unknown) => {
         throw (other as { status?: number }).status === 403 ? other : error;
       });
-    const entries = value.Entries.map((entry) => ({ ...entry, Value: decodeBase64(entry.Value ?? "") }) as KeyValue);
+    const entries = value.Entries.map(
+      (entry) => ({ ...entry, Value: Uint8Array.fromBase64(entry.Value ?? "") }) as KeyValue,
+    );
     return {
       index: value.Index,
       value: new Map(entries.map((entry) => [entry.Key, entry])),

@@ -8,7 +8,7 @@ import type { StateStore } from "../../../state/store.ts";
 import type { JournalAuthor, JournalKind, JournalRow } from "../../../types/journal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../../../types/records.ts";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
 import { equal, text } from "../../../util/bytes.ts";
 import { isSecret, isSecretName, shownRecord } from "../../../util/secrets.ts";
 import { isForgotten, without } from "../journal/kept-records.ts";
@@ -82,7 +82,7 @@ function shownKey(entry: KVEntry, bytesMax: number): object {
   const isLarge = Value.length > bytesMax || Value instanceof OmittedValue;
   const isHidden = isLarge ? isSecretName(entry.Key) : isSecret(entry.Key, text(Value));
   if (isHidden || isLarge) return { ...rest, Size: Value.length, Withheld: isHidden ? "secret" : "size" };
-  return { ...entry, Value: Value.length === 0 ? null : encodeBase64(Value) };
+  return { ...entry, Value: Value.length === 0 ? null : Value.toBase64() };
 }
 
 /** The size of a row and its two records, without their text and bytes. */

@@ -17,7 +17,6 @@ import { OperationalError } from "../../../types/error.ts";
 import type { History, HistorySubject, UndoPreview } from "../../../types/journal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
-import { encodeBase64 } from "../../../util/base64.ts";
 import { equal } from "../../../util/bytes.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { historyAvailability } from "../availability/query.ts";
@@ -173,7 +172,7 @@ async function previewUndo(c: Context): Promise<Reply> {
       Index: index,
       Entries: entries.map((entry) => ({
         ...entry,
-        Value: entry.Value.length === 0 ? null : encodeBase64(entry.Value),
+        Value: entry.Value.length === 0 ? null : entry.Value.toBase64(),
       })),
       Skipped,
     } satisfies UndoPreview);

@@ -10,7 +10,6 @@ import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { XdsAgentStatus, XdsClient, XdsServiceStatus } from "../../../types/xds.ts";
-import { hex } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import { runningStreams, type ServiceReport, type UnparsedDetail } from "../xds/running-streams.ts";
 
@@ -140,7 +139,7 @@ async function ask(
 ): Promise<XdsAgentStatus> {
   const row: XdsAgentStatus = { Node: name, Status: "answered", Error: "", Clients: [], Omitted: 0 };
   const { tickets } = waiting.get(agent)!;
-  const ticket = hex(agent.platform.random(16));
+  const ticket = agent.platform.random(16).toHex();
   tickets.set(ticket, ({ Clients, Omitted }) => {
     if (!Clients.every(({ Service }) => typeof Service === "string")) throw malformedCall();
     Object.assign(row, { Clients, Omitted });

@@ -7,7 +7,7 @@ import type {
   AclTemplateVariables,
   StoredToken,
 } from "../../../types/acl.ts";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
 import {
   bool,
   type Decoder,
@@ -33,7 +33,7 @@ const sparse = <Row>(fields: Record<keyof Row & string, Decoder<unknown>>): Deco
 const ifSet = (decoder: Decoder<unknown>): Decoder<unknown> =>
   mapped(decoder, (value) => (isEmpty(value) ? undefined : value));
 
-const Hash = mapped(binary, encodeBase64);
+const Hash = mapped(binary, (bytes) => bytes.toBase64());
 const Datacenters = ifSet(list(string));
 const links = ifSet(list(object({ ID: string, Name: string })));
 const variables = ifSet(object({ name: string }));

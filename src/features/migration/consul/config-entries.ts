@@ -2,7 +2,7 @@
 // request, it packs a `proxy-defaults` entry once more.
 import type { ConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { decode, DecodeError, map, object, raw, string } from "../../../util/decode-json.ts";
 import { parseDuration } from "../../../util/duration.ts";
@@ -34,7 +34,7 @@ const binaryFields = (when: Conversions[string], InlineBytes: Conversions[string
 
 const FROM_CONSUL = binaryFields(
   (bytes: unknown) => new Date(time(bytes, "Sources")).toISOString(),
-  (bytes: unknown) => encodeBase64(binary(bytes, "InlineBytes")),
+  (bytes: unknown) => binary(bytes, "InlineBytes").toBase64(),
 );
 
 const TO_CONSUL: Conversions = {

@@ -6,7 +6,6 @@ import { CliError } from "../../../cli/cli-error.ts";
 import type { CliIo, Fetch } from "../../../cli/io.ts";
 import type { ClientOptions } from "../../../client/app-client.ts";
 import { toResponse } from "../../../http/reply.ts";
-import { hex } from "../../../util/bytes.ts";
 import { pageFile } from "../built-in-files.ts";
 
 const PASS_HEADER = "x-proconsul-pass";
@@ -24,8 +23,8 @@ export interface ServedPage {
 /** Serves the page and the agent's API on 127.0.0.1. @param portFlag is named in the error. @throws CliError */
 export async function servePage(io: CliIo, agent: ClientOptions, port: number, portFlag: string): Promise<ServedPage> {
   if (io.serve === undefined) throw new CliError("This runtime cannot listen on a port");
-  const code = hex(io.random(24));
-  const pass = hex(io.random(24));
+  const code = io.random(24).toHex();
+  const pass = io.random(24).toHex();
   const server = await io.serve(port, pageProxy(agent, code, pass)).catch((error: Error) => {
     throw new CliError(`Cannot listen on port ${port}: ${error.message}. Choose another with -${portFlag}.`);
   });

@@ -9,13 +9,15 @@ import type { ReceiverConfig } from "../../../config/alerts.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { fullCodeOf, OperationalError } from "../../../types/error.ts";
-import { hex, utf8 } from "../../../util/bytes.ts";
+import { utf8 } from "../../../util/bytes.ts";
 import { receiversInUse } from "./receivers-in-use.ts";
 
 /** It is short, and leaves out the URL's password, so that it cannot confirm a guess of a secret. */
 function digestOf({ format, severity, services, url }: ReceiverConfig): string {
   const parts = [format, severity, services.toSorted(), url.replace(/\/\/[^/?#]*@/, "//")];
-  return hex(sha256(utf8(JSON.stringify(parts)))).slice(0, 4);
+  return sha256(utf8(JSON.stringify(parts)))
+    .toHex()
+    .slice(0, 4);
 }
 
 const ownSettings = (agent: Agent): SharedSettings => ({

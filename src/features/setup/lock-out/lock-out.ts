@@ -9,7 +9,6 @@ import { authorize } from "../../../agent/actions/action.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import type { StoredToken } from "../../../types/acl.ts";
 import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/lock-out.ts";
-import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { invitationCreateForWorker, type WorkerRequest } from "../endpoints.ts";
@@ -184,7 +183,7 @@ class LockOut {
       datacenter,
       nodes,
       banned: [...new Set([...banned, ...(last?.banned ?? [])])].slice(0, RETIRED_MAX),
-      gossipKeys: [encodeBase64(platform.random(KEY_BYTES))],
+      gossipKeys: [platform.random(KEY_BYTES).toBase64()],
       authority: authority.certificate,
       retiring: [
         ...new Set([...replaced, ...(hasDropped || replaced.length === 0 ? [] : [last.authority, ...last.retiring])]),

@@ -5,7 +5,7 @@ import type { Tags } from "../../../gossip/types.ts";
 import type { AgentTrust } from "../../../platform.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { hex, utf8 } from "../../../util/bytes.ts";
+import { utf8 } from "../../../util/bytes.ts";
 import { flag, type Validator, integer, list, nullable, number, record, text } from "../../../util/shape-check.ts";
 
 /** No agent starts a phase before all others were asked to finish the one before. So no call fails. */
@@ -159,4 +159,4 @@ export const isAmong = (nodes: readonly string[], name: string): boolean =>
   nodes.some((node) => fold(node) === fold(name));
 
 /** Shows that the sender of a message knows a secret. */
-export const proofOf = (secret: string, message: string): string => hex(hmac(sha256, utf8(secret), utf8(message)));
+export const proofOf = (secret: string, message: string): string => hmac(sha256, utf8(secret), utf8(message)).toHex();

@@ -2,8 +2,8 @@
 // survives editors, mail and password managers.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { invalid } from "../../../types/error.ts";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
-import { concat, equal, hex, text, utf8 } from "../../../util/bytes.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
+import { concat, equal, text, utf8 } from "../../../util/bytes.ts";
 import { flag, list, nullable, number, record, text as string } from "../../../util/shape-check.ts";
 import { type Rotation, rotationForm } from "../lock-out/rotation.ts";
 
@@ -73,7 +73,9 @@ export function formatRecovery(recovery: RecoveryFileContents): string {
     `The keys of datacenter ${recovery.datacenter}, saved ${new Date(recovery.savedMs).toISOString()}.`,
     "Keep them secret, and away from the servers. If every server is lost, run: proconsul init -rebuild=FILE",
     BEGIN,
-    ...encodeBase64(concat([body, checksumOf(body)])).match(/.{1,64}/g)!,
+    ...concat([body, checksumOf(body)])
+      .toBase64()
+      .match(/.{1,64}/g)!,
     `${END}\n`,
   ].join("\n");
 }
@@ -112,7 +114,11 @@ const ESSENTIALS: Readonly<Record<string, (recovery: RecoveryFileContents) => un
 /** A short digest of each essential part. They are keyed, because a URL may hold a weak password. */
 export const fingerprintOf = (recovery: RecoveryFileContents): string =>
   Object.values(ESSENTIALS)
-    .map((part) => hex(sha256(utf8(JSON.stringify([recovery.caSecrets.toSorted()[0], part(recovery)])))).slice(0, 8))
+    .map((part) =>
+      sha256(utf8(JSON.stringify([recovery.caSecrets.toSorted()[0], part(recovery)])))
+        .toHex()
+        .slice(0, 8),
+    )
     .join("-");
 
 /** The names of the parts in which two fingerprints differ. */

@@ -5,7 +5,6 @@ import type { Client } from "../../../client/app-client.ts";
 import { TimeoutError, within } from "../../../client/clock.ts";
 import { ClientError, type RequestOptions } from "../../../client/transport.ts";
 import type { CheckDefinition } from "../../../client/types.ts";
-import { hex } from "../../../util/bytes.ts";
 
 /** How long one request, or one expected change, may take. */
 const WAIT_MS_MAX = 20_000;
@@ -50,7 +49,7 @@ export class Trial {
   #hasService = false;
 
   constructor(client: Client, io: Pick<CliIo, "sleep" | "random">) {
-    const id = hex(io.random(4));
+    const id = io.random(4).toHex();
     this.client = client;
     this.io = io;
     this.name = `proconsul-try-${id}`;

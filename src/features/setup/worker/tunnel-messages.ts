@@ -1,7 +1,7 @@
 // The messages on a tunnel: a WebSocket that a server opens to a Worker, and over which the Worker calls that server.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
-import { concat, hex, utf8 } from "../../../util/bytes.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
+import { concat, utf8 } from "../../../util/bytes.ts";
 import { KEY_HEADER } from "./invitation.ts";
 
 /** A piece of a call, or of its reply. */
@@ -26,7 +26,7 @@ const BODY_BYTES_MAX = 32 * 1024 * 1024;
 
 /** What one side shows to prove that it has the Worker's replication token. */
 export const proofOf = (side: "server" | "worker", token: string): string =>
-  hex(sha256(utf8(`tunnel ${side} ${token}`)));
+  sha256(utf8(`tunnel ${side} ${token}`)).toHex();
 
 /** The headers of a server's request to the tunnel's path. */
 export function keyHeaders(token: string): Record<string, string> {
@@ -36,7 +36,7 @@ export function keyHeaders(token: string): Record<string, string> {
 
 /** The text of a frame. */
 export const encodeTunnelMessage = (message: TunnelMessage): string =>
-  JSON.stringify(message.type === "part" ? { ...message, data: encodeBase64(message.data) } : message);
+  JSON.stringify(message.type === "part" ? { ...message, data: message.data.toBase64() } : message);
 
 /** Null if the frame is malformed. */
 export function decodeTunnelMessage(frame: string): TunnelMessage | null {

@@ -2,7 +2,7 @@
 import { parsePolicy } from "../../../acl/policy.ts";
 import { kvKeyProblem } from "../../../http/routes/kv.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
-import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
+import { decodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { bool, list, object, raw, string, uint64 } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
@@ -46,7 +46,7 @@ function addKey(layer: Layer, name: string, Value: unknown, place: FilePlace): v
 export function readKeyFile(layer: Layer, { path, name, bytes }: FoundFile): void {
   let value = "";
   try {
-    value = encodeBase64(valueOfFile(bytes));
+    value = valueOfFile(bytes).toBase64();
   } catch (error) {
     const message = messageOf(error);
     layer.problems.add({ path, line: lineIn(message) }, `${message}, or give the key as base64 in keys.hcl`);
@@ -68,7 +68,7 @@ export function readKey(layer: Layer, name: string, given: Spot): void {
   if (variable !== undefined) addKey(layer, name, variableAt(spotOf(spot, "from_env")), place);
   else if (base64 !== undefined) addKey(layer, name, canonical(spotOf(spot, "base64")), place);
   else if (value !== undefined)
-    addKey(layer, name, value instanceof FromEnv ? value : encodeBase64(utf8(value as string)), place);
+    addKey(layer, name, value instanceof FromEnv ? value : utf8(value as string).toBase64(), place);
   // The value may be what was wrong. That it is then missing is no second problem.
   else if (layer.problems.count > before) layer.marks.delete(`key ${name}`);
 }
@@ -76,7 +76,7 @@ export function readKey(layer: Layer, name: string, given: Spot): void {
 function canonical(spot: Spot): string | undefined {
   if (typeof spot.value !== "string") return spot.refuse("cannot come from the environment: use from_env for the key");
   try {
-    return encodeBase64(decodeBase64(spot.value.replace(/\s/g, "")));
+    return decodeBase64(spot.value.replace(/\s/g, "")).toBase64();
   } catch (error) {
     return spot.refuse(`expected base64 with padding: ${messageOf(error)}`);
   }

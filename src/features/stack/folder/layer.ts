@@ -1,6 +1,5 @@
 // The records of a folder, or those of one environment, before the two are put together.
 import { fold } from "../../../state/row-key.ts";
-import { encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import type { Variables } from "../secrets.ts";
@@ -71,7 +70,7 @@ export function resolved(
       if (secret === "") unset.push(value);
       secrets.push({ path, variable: value.variable });
       sources.push(value);
-      return draft.kind === "key" ? encodeBase64(utf8(secret)) : secret;
+      return draft.kind === "key" ? utf8(secret).toBase64() : secret;
     }
     if (Array.isArray(value)) return value.map((item, index) => filled(item, [...path, index]));
     if (!isData(value)) return value;

@@ -6,7 +6,6 @@ import { Packer, Unpacker } from "../../../../src/features/migration/consul/msgp
 import { type ConsulState, readConsulState } from "../../../../src/features/migration/consul/snapshot-to-rows.ts";
 import { TYPE, visitRecords } from "../../../../src/features/migration/consul/state-bin-layout.ts";
 import { writeConsulState } from "../../../../src/features/migration/consul/rows-to-snapshot.ts";
-import { hex } from "../../../../src/util/bytes.ts";
 import { leftOutLines } from "../../../../src/util/print-left-out.ts";
 import { recordedFile, stateOf } from "./recorded.ts";
 
@@ -40,7 +39,7 @@ test("the MessagePack codec handles the boundary values of each encoding", () =>
   ];
   for (const [value, encoded] of cases) {
     const { bytes } = new Packer().value(value);
-    assert.equal(hex(bytes), encoded);
+    assert.equal(bytes.toHex(), encoded);
     assert.deepEqual(new Unpacker(bytes).value(), value);
   }
   assert.throws(() => new Unpacker(new Uint8Array(100_000).fill(0x91)).value(), /nested too deeply/);

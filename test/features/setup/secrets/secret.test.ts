@@ -10,7 +10,6 @@ import {
   secretsOf,
 } from "../../../../src/features/setup/secrets/secret.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
-import { hex } from "../../../../src/util/bytes.ts";
 import { TestPlatform } from "../../../support/agent.ts";
 
 const names = { datacenter: "dc1", primaryDatacenter: "dc1", domain: "consul." };
@@ -66,7 +65,7 @@ test("another datacenter and each lock-out have a join key of their own", () => 
     joinKeyOf("ca", "dc2", 0),
     joinKeyOf("b", "dc1", 0),
   ];
-  assert.equal(new Set(all.map(hex)).size, 4);
+  assert.equal(new Set(all.map((bytes) => bytes.toHex())).size, 4);
 });
 
 test("a new gossip key outdates only the secret of servers, and a new token neither", () => {

@@ -3,7 +3,6 @@
 import { createInterface } from "node:readline";
 import { listenPeers } from "../../../../runtimes/node/peers.ts";
 import type { PeerHandle } from "../../../../runtimes/peer-call-limits.ts";
-import { hex } from "../../../../src/util/bytes.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { holder, LOCAL } from "./support.ts";
 
@@ -21,6 +20,6 @@ for await (const port of createInterface({ input: process.stdin })) {
   await peers.call(planned.address, path, body, TIMEOUT_MS);
   await eventually("a stream with a binding", () => peers.connectionFor!(planned) !== null);
   const connection = peers.connectionFor!(planned)!;
-  console.log(hex(connection.binding), hex(await connection.call(path, body, TIMEOUT_MS)));
+  console.log(connection.binding.toHex(), (await connection.call(path, body, TIMEOUT_MS)).toHex());
 }
 process.exit(0);

@@ -1,7 +1,6 @@
 // What was built or encoded lately. One change wakes the sources of many tokens, and they all need the same.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Timers } from "../../../../host/timers.ts";
-import { hex } from "../../../../util/bytes.ts";
 import { SharedWork, type Work } from "../../../../util/interruptible-work.ts";
 import { type Item, usesInSteps } from "../offer.ts";
 import type { XdsResource } from "../resources/source.ts";
@@ -64,7 +63,7 @@ export class RecentWork {
       digest.update(bytes.subarray(at, at + STEP_BYTES));
       yield Math.ceil(Math.min(bytes.length - at, STEP_BYTES) / ROW_BYTES);
     }
-    const hash = Number.parseInt(hex(digest.digest().subarray(0, 7)).slice(1), 16);
+    const hash = Number.parseInt(digest.digest().subarray(0, 7).toHex().slice(1), 16);
     return { kind, name, hash, bytes, json, isStandIn, isIncomplete, uses: yield* usesInSteps(resource) };
   }
 }
