@@ -1,4 +1,4 @@
-// Records what a release stores, and the answers that it gives, in each format version up to its highest:
+// Records what a release stores, and the answers that it gives, in each format version that it writes:
 //
 //   node scripts/record-data.ts RELEASE
 //
@@ -17,18 +17,20 @@ import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checker/c
 import { stringifyJson } from "../src/util/json.ts";
 import { Machine } from "../test/features/setup/machines.ts";
 import { LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";
-import { eventually, temporaryDir } from "../test/support/eventually.ts";
+import { eventually, eventuallyWorks, temporaryDir } from "../test/support/eventually.ts";
 import { WebhookReceiver } from "../test/support/webhook-receiver.ts";
 import { type RecordedServer, type RecordedWorker, recordingOf } from "../test/system/upgrades/recorded-data.ts";
 import type { RecordedObject, RecordedValue } from "../test/system/upgrades/recorded-objects.ts";
 import { releasedWorker } from "../test/system/upgrades/released-worker.ts";
 import { releasedTool } from "../test/system/upgrades/released.ts";
-import { answersTo, formatOf, read, storeAnswers } from "../test/system/upgrades/sample-data.ts";
+import { answersTo, formatOf, read, ROUNDS, storeAnswers } from "../test/system/upgrades/sample-data.ts";
 import { withToken, write, writeSample } from "../test/system/upgrades/sample-data.ts";
 import type { Answer, Asked } from "../test/system/upgrades/worker-data.ts";
 import { RELEASES, type Version } from "./releases.ts";
 
 const TOKEN = "7e57a11d-0000-4000-8000-000000000001";
+/** Releases before 0.8.0 wrote the earlier ones too. */
+const LOWEST_FORMAT = 5;
 
 const version = process.argv[2] as Version;
 if (!Object.hasOwn(RELEASES, version)) throw new Error(`give one of ${Object.keys(RELEASES).join(", ")}`);
@@ -40,7 +42,7 @@ const t = { after: (cleanUp: () => unknown) => void cleanUps.push(cleanUp) } as 
 const command = [process.execPath, releasedTool(version)];
 const highest = await highestFormat();
 const formats = [];
-for (let format = 1; format <= highest; format++) {
+for (let format = LOWEST_FORMAT; format <= highest; format++) {
   try {
     formats.push({ format, server: await recordServer(format), worker: await recordWorker(format) });
   } finally {
@@ -49,7 +51,7 @@ for (let format = 1; format <= highest; format++) {
 }
 const params = { [constants.BROTLI_PARAM_LGWIN]: 24 };
 writeFileSync(recordingOf(version), brotliCompressSync(stringifyJson(formats), { params }));
-console.log(`${version}: formats 1 to ${highest}, ${statSync(recordingOf(version)).size} bytes`);
+console.log(`${version}: formats ${LOWEST_FORMAT} to ${highest}, ${statSync(recordingOf(version)).size} bytes`);
 
 async function highestFormat(): Promise<number> {
   const { out } = await (await machineOf("s1")).run(["version"]);
@@ -66,24 +68,27 @@ function settingsFor(format: number, receiver: WebhookReceiver): object {
   return {
     // dc9 does not exist. The setting only makes the keys carry replication stamps.
     kv_replication: [{ from: "dc9", prefix: "both/", mode: "two-way" }],
-    ...(format >= 2 && { connect: { enabled: true } }),
-    ...(format >= 3 && { alerts: { after: "0s", clear_after: "0s", receivers } }),
+    connect: { enabled: true },
+    alerts: { after: "0s", clear_after: "0s", receivers },
+    ...(format < highest && { max_format_version: format }),
   };
 }
 
-/** The answers that a snapshot file does not cover. The history began with 0.2.0. */
-async function ownAnswersOf(agent: Asked, more: readonly string[]): Promise<Answer[]> {
+/** The answers that a snapshot file does not cover. */
+async function ownAnswersOf(agent: Asked, format: number, more: readonly string[]): Promise<Answer[]> {
   const paths = ["agent/services", "agent/checks", ...more];
-  if (highest >= 2) {
-    const { ModifyIndex } = JSON.parse(await read(agent, "/v1/kv/early/txn"))[0];
-    paths.push("history/kv/changing", "history/config/service-defaults/web", `kv/changing?at=${ModifyIndex}`);
+  const { ModifyIndex } = JSON.parse(await read(agent, "/v1/kv/early/txn"))[0];
+  paths.push("history/kv/changing", "history/config/service-defaults/web", `kv/changing?at=${ModifyIndex}`);
+  for (const round of format >= 6 ? ROUNDS : []) {
+    const { CreateIndex } = JSON.parse(await read(agent, `/v1/kv/${round}/stored-once`))[0];
+    paths.push(`kv/${round}/stored-once?at=${CreateIndex}`);
   }
   return answersTo(agent, paths);
 }
 
 /** Leaves the message of its alert undelivered. */
 async function writeLateRound(agent: Asked, format: number, receiver: WebhookReceiver): Promise<void> {
-  if (format >= 3) await receiver.messages(1);
+  await receiver.messages(1);
   receiver.answers = false;
   await writeSample(agent, format, "late");
 }
@@ -93,14 +98,9 @@ async function recordServer(format: number): Promise<RecordedServer> {
   const archive = temporaryDir();
   t.after(archive.remove);
   const server = await machineOf("s1");
-  // A datacenter from `init` starts in the release's highest format, or in format 4.
-  const isFromInit = format >= 3 && format >= Math.min(highest, 4);
-  if (isFromInit) await succeeds(server.init());
-  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: TOKEN, agent: TOKEN } };
-  const byHand = { server: true, bootstrap_expect: 1, encrypt: btoa("a gossip key of thirty-two bytes") };
+  await succeeds(server.init());
   const start = (more: object): void => {
-    const own = isFromInit ? {} : { ...byHand, ...(format >= 2 && { acl }) };
-    const settings = { ...settingsFor(format, receiver), ...own, ports: { grpc_tls: -1 }, ...more };
+    const settings = { ...settingsFor(format, receiver), ports: { grpc_tls: -1 }, ...more };
     mkdirSync(server.configDir, { recursive: true });
     writeFileSync(join(server.configDir, "more.json"), JSON.stringify(settings));
     server.start([`-config-dir=${server.configDir}`, ...server.flags.filter((flag) => !flag.startsWith("-https"))]);
@@ -108,27 +108,29 @@ async function recordServer(format: number): Promise<RecordedServer> {
   const key_file = join(archive.path, "key");
   writeFileSync(key_file, btoa("a backup key of thirty-two bytes"));
   const backup = { to: `file://${archive.path}/archive`, every: "100ms", key_file };
-  start({ raft_snapshot_threshold: 1, raft_snapshot_interval: "1s", ...(format >= 2 && { backup }) });
-  const token = isFromInit ? server.token : format >= 2 ? TOKEN : "";
+  start({ raft_snapshot_threshold: 1, raft_snapshot_interval: "1s", backup });
+  const { token } = server;
   const agent = withToken(
     { fetch: (path, init) => fetch(`http://127.0.0.1:${server.ports.http}${path}`, init) },
     token,
   );
   await server.untilNodes(token, ["s1"]);
   await writeSample(agent, format, "early");
-  if (isFromInit) await useInvitations(server);
+  await useInvitations(server);
   const raft = async () => (await server.api("GET", "agent/self", token)).json.Stats.raft;
   const written = Number((await raft()).last_log_index);
   await server.until("a snapshot", async () => Number((await raft()).last_snapshot_index) >= written);
   await server.stop();
 
-  start({});
+  start(format >= 6 ? { acl: { tokens: { initial_management: TOKEN } } } : {});
   await server.untilNodes(token, ["s1"]);
-  if (isFromInit) await server.invite(token, "-server");
+  if (format >= 6) await writeServersFormat6(agent);
+  await server.invite(token, "-server");
   await writeLateRound(agent, format, receiver);
   assert.equal(await formatOf(agent), format);
   const answers = await storeAnswers(agent, format);
-  const ownAnswers = await ownAnswersOf(agent, isFromInit ? ["operator/invitations"] : []);
+  if (format >= 6) answers.push(...(await answersTo(agent, ["catalog/node/proconsul-urls"])));
+  const ownAnswers = await ownAnswersOf(agent, format, ["operator/invitations"]);
   const snapshot = Buffer.from(await (await agent.fetch("/v1/snapshot")).arrayBuffer()).toString("base64");
   const { last_log_index: last, last_snapshot_index: saved } = await raft();
   assert.ok(last - saved > 30, `the log has a tail, from ${saved} to ${last}`);
@@ -141,6 +143,15 @@ async function recordServer(format: number): Promise<RecordedServer> {
       files[name] = readFileSync(join(server.dir, name), "base64");
   const clusterId = atob(files["data/cluster-id"]!);
   return { atMs, token, clusterId, receiver: receiver.url, answers, ownAnswers, root: server.dir, files, snapshot };
+}
+
+/** Leaves a URL that the leader checks, and deletes the token of `initial_management`. Nothing listens at the URL. */
+async function writeServersFormat6(agent: Asked): Promise<void> {
+  const Check = { HTTP: "http://127.0.0.1:1/", Interval: "1s" };
+  await write(agent, "/v1/agent/service/register?prefer-servers", { Name: "url", Address: "127.0.0.1", Check });
+  const self = () => read(withToken(agent, TOKEN), "/v1/acl/token/self");
+  const { AccessorID } = await eventuallyWorks("the initial token", async () => JSON.parse(await self()));
+  await write(agent, `/v1/acl/token/${AccessorID}`, "", "DELETE");
 }
 
 async function succeeds(ran: ReturnType<Machine["run"]>): Promise<void> {
@@ -157,10 +168,9 @@ async function useInvitations(server: Machine): Promise<void> {
   await client.stop();
   await server.untilNodes(token, ["s1"]);
   await server.invite(token);
-  if ((await server.run(["-help"])).out.includes("recovery-file"))
-    await succeeds(
-      server.run(["recovery-file", "save", join(client.dir, "file")], { env: { CONSUL_HTTP_TOKEN: token } }),
-    );
+  await succeeds(
+    server.run(["recovery-file", "save", join(client.dir, "file")], { env: { CONSUL_HTTP_TOKEN: token } }),
+  );
 }
 
 async function recordWorker(format: number): Promise<RecordedWorker> {
@@ -170,17 +180,15 @@ async function recordWorker(format: number): Promise<RecordedWorker> {
   t.after(() => web.close().closeAllConnections());
   const { path: dir, remove } = temporaryDir();
   t.after(remove);
-  const token = format >= 2 ? TOKEN : "";
-  const acl = format >= 2 ? { acl: { enabled: true, default_policy: "deny" } } : {};
-  const variablesWith = (more: object): Record<string, string> => ({
+  const token = TOKEN;
+  const acl = { enabled: true, default_policy: "deny" };
+  const variables = {
     DATACENTERS: "dc1,dc2",
     CHECKER_REGIONS: "weur",
-    CONFIG: JSON.stringify({ primary_datacenter: "dc1", ...settingsFor(format, receiver), ...acl, ...more }),
-    ...(token !== "" && { PROCONSUL_TOKEN: token }),
-  });
-  // From 0.7.0, a new Worker starts in the highest format that it may.
-  const bindings = variablesWith(highest >= 5 ? { max_format_version: format } : {});
-  const worker = await LocalWorker.start({ code: releasedWorker(version), bindings, dir });
+    CONFIG: JSON.stringify({ primary_datacenter: "dc1", ...settingsFor(format, receiver), acl }),
+    PROCONSUL_TOKEN: token,
+  };
+  const worker = await LocalWorker.start({ code: releasedWorker(version), bindings: variables, dir });
   t.after(() => worker.stop());
   const agent = withToken(worker, token);
   await eventually("the Worker", async () => (await read(agent, "/v1/catalog/services")).includes("consul"));
@@ -197,10 +205,9 @@ async function recordWorker(format: number): Promise<RecordedWorker> {
   await writeLateRound(agent, format, receiver);
   assert.equal(await formatOf(agent), format);
   const answers = await storeAnswers(agent, format);
-  const ownAnswers = await ownAnswersOf(agent, ["kv/other?dc=dc2"]);
+  const ownAnswers = await ownAnswersOf(agent, format, ["kv/other?dc=dc2"]);
   const atMs = Date.now();
   await worker.stop();
-  const variables = variablesWith({});
   return { atMs, token, receiver: receiver.url, answers, ownAnswers, variables, ...objectsIn(dir) };
 }
 

@@ -6,8 +6,9 @@ import { test } from "node:test";
 import { Machine } from "../../features/setup/machines.ts";
 import { RUNTIMES } from "../../support/process.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
-import { assertInUse, assertResultKept, clusterIdAt, recordedData, type RecordedServer } from "./recorded-data.ts";
-import { read, withToken } from "./sample-data.ts";
+import { assertDelayKept, assertInUse, assertResultKept, clusterIdAt, recordedData } from "./recorded-data.ts";
+import type { RecordedServer } from "./recorded-data.ts";
+import { read, withToken, write } from "./sample-data.ts";
 import { assertAnswers } from "./worker-data.ts";
 
 function unpack({ files, root, receiver }: RecordedServer, dir: string, ownReceiver: string): void {
@@ -40,6 +41,7 @@ for (const [at, { version, format, isNewest, server: recorded }] of recordedData
     server.aheadMs = recorded.atMs - Date.now();
     await open();
     if (format >= 5) await assertResultKept(agent);
+    if (format >= 6) await assertDelayKept(agent);
     await assertWhole();
     await assertInUse(agent, format);
     assert.equal(await clusterIdAt(agent), recorded.clusterId, "in the newest format");
@@ -47,6 +49,12 @@ for (const [at, { version, format, isNewest, server: recorded }] of recordedData
       const isTold = () => receiver.arrivals.some(({ body }) => /alert.opened.*failing-late/.test(body));
       await server.until("the undelivered alert arrives", isTold);
       assert.equal(receiver.arrivals.length, 1, "the delivered one is not sent again");
+    }
+    if (format >= 6) {
+      const Check = { CheckID: "service:url", Name: "url", ServiceID: "url", Status: "passing" };
+      await write(agent, "/v1/catalog/register", { Node: "proconsul-urls", SkipNodeUpdate: true, Check });
+      const isChecked = async () => (await read(agent, "/v1/health/checks/url")).includes("critical");
+      await server.until("the leader checks the URL", isChecked);
     }
     // Recovery files began with 0.3.0.
     if ("etc/init.hcl" in recorded.files && version !== "fbef0ca0")

@@ -9,7 +9,7 @@ import { WitnessObject } from "../../../runtimes/cloudflare/witness/witness-obje
 import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
 import type { FakeStorage } from "../../runtimes/cloudflare/fake-storage.ts";
 import { testWith } from "../../support/each-test.ts";
-import { assertInUse, assertResultKept, clusterIdAt, recordedData } from "./recorded-data.ts";
+import { assertDelayKept, assertInUse, assertResultKept, clusterIdAt, recordedData } from "./recorded-data.ts";
 import { recordedObjects, storageOf } from "./recorded-objects.ts";
 import { withToken } from "./sample-data.ts";
 import { type Asked, assertAnswers, VARIABLES } from "./worker-data.ts";
@@ -75,6 +75,7 @@ for (const { version, format, worker } of recordedData())
     for (const isFirst of [true, false]) {
       const agent = withToken(deployed(storages, { ...worker.variables, CONFIG }), worker.token);
       if (format >= 5) await assertResultKept(agent);
+      if (format >= 6) await assertDelayKept(agent);
       await assertAnswers(agent, [...worker.answers, ...worker.ownAnswers]);
       assert.equal(await clusterIdAt(agent), worker.clusterId);
       if (isFirst) await assertInUse(agent, format);

@@ -102,3 +102,12 @@ export async function assertResultKept(agent: Asked): Promise<void> {
   const reply = await incrementOnce(agent, "late");
   assert.equal(reply.headers.get("Idempotent-Replayed"), "true", await reply.text());
 }
+
+/** Asserts that the sample's last lock delay still runs, and its strict TTL is one. They last for under a minute. */
+export async function assertDelayKept(agent: Asked): Promise<void> {
+  const sessions = JSON.parse(await read(agent, "/v1/session/list")) as Record<string, unknown>[];
+  const { ID, StrictTTL } = sessions.find(({ Name }) => Name === "strict")!;
+  assert.equal(StrictTTL, true);
+  const reply = await agent.fetch(`/v1/kv/late/delayed?acquire=${ID}`, { method: "PUT" });
+  assert.equal((await reply.text()).trim(), "false");
+}

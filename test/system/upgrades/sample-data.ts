@@ -39,8 +39,8 @@ export function incrementOnce(agent: Asked, round: Round): Promise<Response> {
 
 /** Writes one round of the sample, which raises the datacenter to `format`. */
 export async function writeSample(agent: Asked, format: number, round: Round): Promise<void> {
-  for (const part of [writeFormat1, writeFormat2, writeFormat3, writeFormat4, writeFormat5].slice(0, format))
-    await part(agent, round);
+  const parts = [writeFormat1, writeFormat2, writeFormat3, writeFormat4, writeFormat5, writeFormat6];
+  for (const part of parts.slice(0, format)) await part(agent, round);
 }
 
 async function writeFormat1(agent: Asked, round: Round): Promise<void> {
@@ -133,6 +133,25 @@ async function writeFormat5(agent: Asked, round: Round): Promise<void> {
   const session = { Name: "outliving", Node: round, NodeChecks: [], TTL: "24h", OutlivesNode: true };
   await write(agent, "/v1/session/create", session);
   assert.equal((await incrementOnce(agent, round)).headers.get("X-Proconsul-Idempotency"), "honoured");
+}
+
+/** scripts/record-data.ts adds what only a server has: a URL that it checks, and a deleted initial token. */
+async function writeFormat6(agent: Asked, round: Round): Promise<void> {
+  const put = (path: string, body?: unknown) => write(agent, `/v1/${path}`, body);
+  const session = async (body: object): Promise<string> =>
+    JSON.parse(await put("session/create", { Node: round, NodeChecks: [], ...body })).ID;
+  for (const letter of "ab") await put(`kv/${round}/stored-once`, letter.repeat(100_000));
+  if (round === "early") {
+    const path = `/v1/once/kv/forgotten?once-key=forgotten&once-start=${Date.now()}`;
+    await write(agent, path);
+    const isForgotten = async () => !(await agent.fetch(path, { method: "PUT", body: "" })).ok;
+    return void (await eventually("the store forgets an idempotency key", isForgotten));
+  }
+  // These last for under a minute, so the early round would lose them.
+  const delayed = await session({ Name: "delayed", LockDelay: "60s" });
+  await put(`kv/late/delayed?acquire=${delayed}`);
+  await put(`session/destroy/${delayed}`);
+  await session({ Name: "strict", TTL: "50s", StrictTTL: true });
 }
 
 const KINDS = CONFIG_ENTRIES.map((entry) => (entry as { Kind: string }).Kind);
