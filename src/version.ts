@@ -25,8 +25,11 @@ export interface FormatRange {
  */
 export const FORMAT_VERSIONS: FormatRange = { min: 1, max: 6 };
 
-/** Every supported release reads this format version, so a leader moves its group there before it serves. */
+/** A leader moves its group to this format version before it serves. A server of 0.8.0 may hold the group there. */
 export const FLOOR_FORMAT = 5;
+
+/** The last release reads this format version, so the way back needs no lower `max_format_version`. */
+export const LOWEST_HOLD = 6;
 
 /** From this format version, the facts of `state/before-format-4.ts` have records of their own. */
 export const RECORDS_FORMAT = 4;
@@ -46,9 +49,7 @@ export const STRICT_TTL_FORMAT = 6;
 /** From this format version, the history stores a large value once. Servers fetch each other's files. */
 export const STORED_ONCE_FORMAT = 6;
 
-/**
- * From this format version, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here.
- */
+/** From this format version, Raft's configuration has the cluster's ID. */
 export const CLUSTER_ID_FORMAT = 6;
 
 /** Formats `FORMAT_VERSIONS` for display and for tags. */

@@ -3,7 +3,7 @@ import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { hidden } from "../util/secrets.ts";
-import { FLOOR_FORMAT, FORMAT_VERSIONS } from "../version.ts";
+import { FORMAT_VERSIONS } from "../version.ts";
 import { hubRules } from "./join-by-url.ts";
 import { connectRules } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";
@@ -45,12 +45,8 @@ function formatVersion(config: AgentConfig, errors: string[], warnings: string[]
   if (least < 0 || least > FORMAT_VERSIONS.max)
     errors.push(`min_format_version must be between 0 and ${FORMAT_VERSIONS.max}`);
   if (limit < 0) errors.push("max_format_version cannot be negative");
-  if (limit <= 0) return;
-  if (!config.server) warnings.push("max_format_version has no effect on a client agent: set it on the servers");
-  else if (limit < FLOOR_FORMAT)
-    warnings.push(
-      `max_format_version = ${limit} counts as ${FLOOR_FORMAT}, the oldest format version that servers write`,
-    );
+  if (limit > 0 && !config.server)
+    warnings.push("max_format_version has no effect on a client agent: set it on the servers");
 }
 
 /** Returns an error message if the name is empty or has invalid characters, otherwise null. */

@@ -86,7 +86,7 @@ test("attempts that are in flight together, also from another datacenter, write 
 });
 
 for (const old of ["all servers", "one server"])
-  test(`with ${old} of 0.7.0, a repeat at any agent gets the first result`, async (t) => {
+  test(`with ${old} of 0.8.0, a repeat at any agent gets the first result`, async (t) => {
     const released = await releasedMaker();
     const isOld = (node: Node) => node.kind === "server" && (old === "all servers" || node === node.cluster.nodes[1]);
     const options: ClusterOptions = { makerOf: (node) => (isOld(node) ? released : createAgent) };
@@ -101,9 +101,9 @@ for (const old of ["all servers", "one server"])
     assert.equal((await ask(client, "GET", "/v1/kv/n?raw")).text, "2");
   });
 
-for (const limit of [0, 4])
-  test(`both forms work from the first request, with max_format_version = ${limit}`, async (t) => {
-    const agent = await startTestAgent({ settings: { max_format_version: limit } });
+for (const limit of [5, 6])
+  test(`both forms work from the first request, in format ${limit}`, async (t) => {
+    const agent = await startTestAgent({ config: { maxFormatVersion: limit } });
     t.after(() => agent.stop());
     assert.equal(verdict(await agent.fetch("PUT", "/v1/txn", INCREMENT, KEY)), "200 honoured");
     assert.equal(verdict(await agent.fetch("PUT", "/v1/txn", INCREMENT, KEY)), "200 honoured again");

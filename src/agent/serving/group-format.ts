@@ -48,7 +48,7 @@ export class GroupFormat {
   get own(): ReportedFormats {
     const { bootId, server } = this.#options;
     const own = { ...FORMAT_VERSIONS, life: bootId, group: server.state.formatVersion };
-    const max = this.limit > 0 ? Math.max(this.limit, FLOOR_FORMAT, own.group) : own.max;
+    const max = this.limit > 0 ? Math.max(this.limit, own.group) : own.max;
     return max < own.max ? { ...own, max, unheld: own.max } : own;
   }
 
@@ -124,8 +124,7 @@ export class GroupFormat {
   #warnIfTooLate(): void {
     const { server, log } = this.#options;
     const { formatVersion } = server.state;
-    if (this.limit === 0 || Math.max(this.limit, FLOOR_FORMAT) >= formatVersion || this.#warnedLimit === this.limit)
-      return;
+    if (this.limit === 0 || this.limit >= formatVersion || this.#warnedLimit === this.limit) return;
     this.#warnedLimit = this.limit;
     log(
       "warn",

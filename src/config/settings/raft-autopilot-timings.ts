@@ -1,10 +1,19 @@
 // The rows of servers: their role, Raft, autopilot, and the timings that no key sets.
+import { LOWEST_HOLD } from "../../version.ts";
 import { type RowGroup, block, bool, duration, int, type SettingRow, type RowContext, reload, shown } from "./row.ts";
 
 const MULTIPLIER_MAX = 10;
 const ELECTION_TIMEOUT_MIN_MS = 500;
 /** Consul's largest. */
 const ELECTION_TIMEOUT_MAX_MS = 10_000;
+
+function heldFormat(limit: number, { warnings }: RowContext): number {
+  if (limit <= 0 || limit >= LOWEST_HOLD) return limit;
+  warnings.push(
+    `max_format_version = ${limit} counts as ${LOWEST_HOLD}, which Proconsul 0.8.0 reads, and you cannot go back further: remove the setting`,
+  );
+  return LOWEST_HOLD;
+}
 
 /** Servers. */
 export class ServerRows {
@@ -19,9 +28,9 @@ export class ServerRows {
   readReplica: SettingRow<boolean> = bool("read_replica", { default: false, shown });
   /**
    * [Holds the format version](../operating/upgrading.md#hold-the-format-version) at or below this number, so that you
-   * can still downgrade. 0 sets no limit, and 1 to 4 count as 5.
+   * can still downgrade. 0 sets no limit, and 1 to 5 count as 6.
    */
-  maxFormatVersion: SettingRow<number> = int("max_format_version", { default: 0, reload });
+  maxFormatVersion: SettingRow<number> = int("max_format_version", { default: 0, reload, map: heldFormat });
   /** Accepted, and has no effect: the format version rises by itself. */
   minFormatVersion: SettingRow<number> = int("min_format_version", { default: 0, reload });
   /** Accepted for compatibility. It must be 2 or 3. */

@@ -56,11 +56,11 @@ test("the format version rises after every server has reported support twice", a
 
 for (const [what, other, answer, outcome] of [
   ["a silent server", "c", undefined, [5, "c: silent"]],
-  ["a server of 0.7.0", "c", says({ max: 5 }), [5, "c: version"]],
-  ["a held server of 0.7.0", "c", says({ max: 4, unheld: 5 }), [5, "c: version"]],
+  ["a server that lacks format 6", "c", says({ max: 5 }), [5, "c: version"]],
+  ["a held server that lacks it", "c", says({ max: 4, unheld: 5 }), [5, "c: version"]],
   ["a held server", "c", says({ max: 5, unheld: 6 }), [5, "c: setting"]],
   ["a server that lacks the cluster's ID", "c", says({}, ""), [5, "c: silent"]],
-  ["a read replica of 0.7.0", "replica", says({ max: 5 }), [5, "replica: version"]],
+  ["a read replica that lacks it", "replica", says({ max: 5 }), [5, "replica: version"]],
   ["a silent read replica", "replica", undefined, [6]],
 ] as const)
   test(`beside ${what}, the format version is ${outcome[0]}`, async () => {

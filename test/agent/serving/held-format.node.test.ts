@@ -1,17 +1,20 @@
-// The format in which a datacenter starts, how it rises, and how `max_format_version` keeps the way back to 0.7.0.
+// The format in which a datacenter starts, how it rises, and how `max_format_version` holds it.
+// The setting counts as 6 at least, so tests give a server of this version a lower one in its finished configuration.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { buildConfig } from "../../../src/config/agent-config.ts";
+import { parseAgentFlags } from "../../../src/config/agent-flags.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { examine } from "../../features/setup/doctor-support.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
-import { testConfig } from "../../support/agent.ts";
+import { startTestAgent, testConfig } from "../../support/agent.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
 const released = await releasedMaker();
 
-/** The servers found their group by their settings. Those in `old` run 0.7.0. */
+/** The servers found their group by their settings. Those in `old` run 0.8.0. */
 async function start(t: TestContext, size: number, old: string[] = [], options: ClusterOptions = {}) {
   const versions = new Set(old);
   const cluster = await Cluster.startByJoin(size, {
@@ -63,10 +66,10 @@ for (const size of [1, 3]) {
     assert.deepEqual(await holdUps(leader), []);
   });
 
-  for (const limit of [1, 4, 5])
-    test(`a hold at ${limit} on one of ${size} initial servers keeps format 5, until it is lifted`, async (t) => {
-      const { cluster, leader } = await start(t, size, [], {
-        configOf: ({ name }) => ({ maxFormatVersion: name === `s${size}` ? limit : 0 }),
+  for (const isOld of [false, true])
+    test(`a hold on one of ${size} initial servers keeps format 5, until it is lifted (of 0.8.0: ${isOld})`, async (t) => {
+      const { cluster, leader } = await start(t, size, isOld ? [`s${size}`] : [], {
+        configOf: ({ name }) => ({ maxFormatVersion: name === `s${size}` ? 5 : 0 }),
       });
       assert.equal((await send(leader, "PUT", "kv/a?ttl=1h", "x")).text, "true");
       await cluster.advance(30_000);
@@ -85,7 +88,9 @@ for (const size of [1, 3]) {
 }
 
 test("a hold outlasts its server's removal by autopilot, until that server has left", async (t) => {
-  const { cluster } = await start(t, 4, [], { configOf: ({ name }) => ({ maxFormatVersion: name === "s4" ? 5 : 0 }) });
+  const { cluster } = await start(t, 4, ["s4"], {
+    configOf: ({ name }) => ({ maxFormatVersion: name === "s4" ? 5 : 0 }),
+  });
   await cluster.advance(5000);
   await cluster.nodes[3]!.crash();
   const leader = await cluster.untilLeader(cluster.nodes.slice(0, 3));
@@ -99,41 +104,49 @@ test("a hold outlasts its server's removal by autopilot, until that server has l
   await cluster.until(() => leader.server.state.formatVersion === 6, "format 6", 15_000);
 });
 
-test("initial servers beside one of 0.7.0 agree on the ID, and start below format 6", async (t) => {
+test("initial servers beside one of 0.8.0 agree on the ID, and start in format 6", async (t) => {
   const { cluster } = await start(t, 3, ["s2"]);
   await cluster.advance(15_000);
   assert.equal(new Set(cluster.nodes.map(idOf)).size, 1);
-  assert.ok(formats(cluster).every((formatVersion) => formatVersion < 6));
+  assert.deepEqual(formats(cluster), [6, 6, 6]);
 });
 
-test("an upgraded group gets format 5 from its first new leader, and 6 once the last server is upgraded", async (t) => {
-  const { cluster, upgrade } = await start(t, 3, ["s1", "s2", "s3"]);
+test("an upgraded server follows and leads at format 5, until the last hold of 0.8.0 is gone, and can still go back", async (t) => {
+  const { maxFormatVersion } = testConfig({ settings: { max_format_version: 5 } });
+  const upgraded = new Set<string>();
+  const { cluster, upgrade } = await start(t, 3, ["s1", "s2", "s3"], {
+    configOf: ({ name }) => ({ maxFormatVersion: upgraded.has(name) ? maxFormatVersion : 5 }),
+  });
   const [s1, s2, s3] = cluster.nodes as [Node, Node, Node];
   await cluster.advance(10_000);
   const id = idOf(s1);
-  await makeLeader(s3);
-  await upgrade(s1);
-  assert.deepEqual(formats(cluster), [1, 1, 1]);
-  assert.deepEqual(await holdUps(s1), ["the server s2 runs an older version.", "the server s3 runs an older version."]);
+  for (const [node, leader, holders] of [
+    [s1, s3, ["s2", "s3"]],
+    [s2, s1, ["s3"]],
+  ] as const) {
+    upgraded.add(node.name);
+    await upgrade(node);
+    await makeLeader(leader);
+    assert.equal((await send(node, "PUT", `kv/${node.name}?ttl=1h`, "x")).text, "true");
+    await cluster.advance(15_000);
+    assert.deepEqual(formats(cluster), [5, 5, 5]);
+    assert.deepEqual(
+      (await holdUps(node)).toSorted(),
+      holders.map((name) => `the server ${name} has max_format_version.`),
+    );
+  }
 
-  await s2.crash();
-  await makeLeader(s1);
-  assert.equal(
-    (await send(s3, "PUT", "kv/a?ttl=1h", "x")).text,
-    "true",
-    "no feature waits for the server that is down",
-  );
-  await upgrade(s2);
-  await cluster.advance(15_000);
-  assert.deepEqual(formats(cluster), [5, 5, 5]);
-  assert.deepEqual(await holdUps(s2), ["the server s3 runs an older version."]);
-
+  upgraded.add("s3");
   await upgrade(s3);
   await cluster.until(() => formats(cluster).every((formatVersion) => formatVersion === 6), "format 6", 15_000);
   for (const { server } of cluster.nodes) assert.equal(server.raft.configuration.cluster, id);
+  upgraded.clear();
+  for (const node of cluster.nodes) await upgrade(node, true);
+  for (const node of cluster.nodes)
+    assert.deepEqual([(await send(node, "GET", "kv/s2?raw")).text, idOf(node)], ["x", id]);
 });
 
-test("a held group goes back to 0.7.0, and takes no snapshot of format 6", async (t) => {
+test("a held group goes back to 0.8.0, and takes no snapshot of format 6", async (t) => {
   const { cluster, leader, upgrade } = await start(t, 3, [], { config: { maxFormatVersion: 5 } });
   const { bytes } = await send((await start(t, 1)).leader, "GET", "snapshot");
   assert.match((await send(leader, "PUT", "snapshot", bytes)).text, /format version 6 .* "proconsul doctor"/);
@@ -144,23 +157,26 @@ test("a held group goes back to 0.7.0, and takes no snapshot of format 6", async
     assert.deepEqual([(await send(node, "GET", "kv/a?raw")).text, idOf(node)], ["x", id]);
 });
 
-test("a group at format 6 admits a held server, which says that its hold came too late, but none of 0.7.0", async (t) => {
-  const { cluster, leader, versions } = await start(t, 1, [], {
+test("a group at format 6 admits a held server of either version, which says that its hold came too late", async (t) => {
+  const { cluster, versions } = await start(t, 1, [], {
     configOf: ({ name }) => (name === "s1" ? {} : { maxFormatVersion: 5, bootstrapExpect: 0 }),
   });
-  const late = await cluster.join();
   versions.add("s3");
-  const old = await cluster.join();
+  const late = [await cluster.join(), await cluster.join()];
   await cluster.advance(30_000);
-  assert.deepEqual([late.server.state.formatVersion, logged(late, "already use format version 6")], [6, 1]);
-  assert.deepEqual([old.server.hasRaftState, logged(leader, "too old for this datacenter")], [false, 1]);
+  for (const node of late)
+    assert.deepEqual([node.server.state.formatVersion, logged(node, "already use format version 6")], [6, 1]);
 });
 
 test("a leader that cannot write its format still answers reads, and writes it later", async (t) => {
-  const { cluster, leader, versions } = await start(t, 1, ["s1"], { config: { maxFormatVersion: 5 } });
+  const { cluster, leader } = await start(t, 1, [], { config: { maxFormatVersion: 5 } });
   await send(leader, "PUT", "kv/a", "x");
   await leader.crash();
-  versions.clear();
+  // Without its first command, which raised the format, the log is one of format 1.
+  const { entries } = await leader.log.load();
+  const at = entries.findIndex(({ kind }) => kind === "command");
+  const noop = { ...entries[at]!, kind: "noop", data: new Uint8Array(0) } as const;
+  leader.log.append({ entries: entries.with(at, noop), hardState: null });
   let isFull = true;
   leader.log.append = function (batch) {
     if (isFull && batch.entries.some(({ kind }) => kind === "command")) throw new OperationalError("disk-full", "full");
@@ -177,3 +193,13 @@ test("min_format_version is accepted within its range, and a hold cannot be nega
   assert.throws(() => testConfig({ settings: { min_format_version: 99 } }), /must be between 0 and/);
   assert.throws(() => testConfig({ settings: { max_format_version: -1 } }), /cannot be negative/);
 });
+
+for (const limit of [1, 5, 6])
+  test(`max_format_version = ${limit} counts as 6${limit < 6 ? ", with a warning" : ""}`, async (t) => {
+    const agent = await startTestAgent({ settings: { max_format_version: limit } });
+    t.after(() => agent.stop());
+    assert.equal((await agent.fetch("GET", "/v1/agent/self")).json().Stats.consul.level, "6");
+    const flags = parseAgentFlags(["-dev", "-bind=127.0.0.1", `-hcl=max_format_version=${limit}`]);
+    const { warnings } = buildConfig({ flags, sources: [], hostname: "n1", interfaces: [] });
+    assert.equal(warnings.filter((line) => line.includes(`= ${limit} counts as 6`)).length, limit < 6 ? 1 : 0);
+  });

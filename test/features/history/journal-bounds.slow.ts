@@ -65,9 +65,9 @@ for (const runtime of RUNTIMES)
     },
   );
 
-test("version 0.7.0 opens a pruned journal and returns no wrong history", async (t) => {
+test("version 0.8.0 opens a pruned journal and returns no wrong history", async (t) => {
   const { dataDir, start } = home(t, false);
-  const small = { config: { ...config, max_format_version: 5, journal: { max_size: "8MB" } } };
+  const small = { config: { ...config, journal: { max_size: "8MB" } } };
   let agent = await start(small);
   await put(agent, "cold", "old");
   const written: [number, string][] = [];
@@ -90,9 +90,9 @@ test("version 0.7.0 opens a pruned journal and returns no wrong history", async 
   }
 });
 
-test(`version 0.7.0 gives no wrong past and no wrong undo after large values gave way`, async (t) => {
+test(`version 0.8.0 gives no wrong past and no wrong undo after large values gave way`, async (t) => {
   const { start } = home(t, false);
-  const small = { config: { ...config, max_format_version: 5, journal: { max_size: "1MB" } } };
+  const small = { config: { ...config, journal: { max_size: "1MB" } } };
   let agent = await start(small);
   const cold = await put(agent, "app/cold", "old");
   const written: [key: string, index: number, value: string][] = [];

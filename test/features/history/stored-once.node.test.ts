@@ -44,7 +44,7 @@ for (const [version, copies] of [
   [5, [2, 2, 1]],
 ] as const)
   test(`at format version ${version}, the files have ${copies.join(", ")} copies of three values in turn`, async () => {
-    const options = { ...disk(), settings: { max_format_version: version } };
+    const options = { ...disk(), config: { ...disk().config, maxFormatVersion: version } };
     const agent = await startTestAgent(options);
     for (const name of ["1", "2", "3"]) await put(agent, "k", large(name));
     await flush(agent);

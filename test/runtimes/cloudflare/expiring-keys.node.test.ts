@@ -91,12 +91,11 @@ test("an answer from another datacenter does not show an overdue key", async (t)
   assert.deepEqual(await worker.json("/v1/kv/?keys&dc=dc2"), ["code"]);
 });
 
-test("the first TTL works on the data of 0.7.0 in format 3, and real alarms sweep and wait ten years", async (t) => {
+test("the first TTL works on the data of 0.8.0 in format 5, and real alarms sweep and wait ten years", async (t) => {
   const dir = temporaryDir();
-  const old = await start(t, { dir: dir.path, code: releasedWorker(), bindings: { CONFIG: "max_format_version = 3" } });
+  const old = await start(t, { dir: dir.path, code: releasedWorker(), bindings: { CONFIG: "max_format_version = 5" } });
   await old.put("/v1/kv/lasting", "old");
   await old.put("/v1/kv/code", "old");
-  assert.equal((await old.put("/v1/txn", INCREMENT)).status, 503);
   await old.stop();
 
   const worker = await start(t, { dir: dir.path });
@@ -116,13 +115,10 @@ test("the first TTL works on the data of 0.7.0 in format 3, and real alarms swee
   assert.equal(await worker.text("/v1/kv/lasting?raw"), "old");
 });
 
-test("a new Worker starts at format 6, or at 5 with max_format_version in CONFIG, and takes a TTL", async (t) => {
-  for (const [CONFIG, level] of [
-    ["", "6"],
-    ["max_format_version = 3", "5"],
-  ]) {
+test("a new Worker starts at format 6, also with a lower max_format_version, and takes a TTL", async (t) => {
+  for (const CONFIG of ["", "max_format_version = 5"]) {
     const worker = await start(t, { bindings: { CONFIG } });
     assert.equal(await (await worker.put("/v1/kv/code?ttl=1h", "x")).text(), "true");
-    assert.equal((await (await worker.fetch("/v1/agent/self")).json()).Stats.consul.level, level);
+    assert.equal((await (await worker.fetch("/v1/agent/self")).json()).Stats.consul.level, "6");
   }
 });

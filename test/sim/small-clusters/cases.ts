@@ -30,7 +30,7 @@ export interface Setup {
   readonly kinds: readonly Kind[];
   readonly way: (typeof WAYS)[number];
   readonly hasWitness?: boolean;
-  /** Every server has `max_format_version = 5`, so only the file `cluster-id` names the cluster. */
+  /** The group is held at format 5, so only the file `cluster-id` names the cluster. */
   readonly isHeld?: boolean;
 }
 

@@ -82,7 +82,8 @@ export class Machines {
     const flags = [`-node=${name}`, `-node-id=${id}`, `-bind=${host}`, "-serf-wan-port=-1", ...this.#flags(name, kind)];
     const report = (_agent: SimAgent, text: string): void => void this.problems.push(`${name}: ${text}`);
     const { hasWitness, isHeld } = this.#case;
-    const settings = isHeld ? { max_format_version: 5 } : {};
+    // The setting would count as 6. This stands in for a server of 0.8.0 that holds the group.
+    const hold = isHeld ? { maxFormatVersion: 5 } : {};
     // The setting takes only a URL, which the simulator's network does not know.
     const config = hasWitness ? { witness: { address: `${hostOf(WITNESS)}:8300`, token: "" } } : {};
     const agent = new SimAgent({
@@ -97,7 +98,7 @@ export class Machines {
       kind: name === WITNESS ? "witness" : kind === "client" ? "client" : "server",
       network: this.#network,
       hasStreams: false,
-      config: () => testConfig({ flags, settings, config }),
+      config: () => testConfig({ flags, config: { ...hold, ...config } }),
       archive: () => assert.fail("a small cluster has no backups"),
       touched: () => {},
       stopped: (which, why) =>
