@@ -1,21 +1,19 @@
-// At a server's first start after an upgrade, looks for live agents from before 0.7.0. It runs before the server joins
-// a pool or opens its log, so the earlier version can still start on the same data.
+// When a server starts on data that another version used last, this looks for live agents from before 0.8.0. It runs
+// before the server joins a pool or opens its log, so the earlier version can still start on the same data.
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Agent } from "../../src/agent/agent.ts";
 import { hasOlderTags, isOlderPeer, olderMessage } from "../../src/agent/pool/older-agents.ts";
 import { openAnswer, type PoolKind, requestHead } from "../../src/agent/pool/datacenter-label.ts";
 import type { GossipPool } from "../../src/agent/pool/gossip-pool.ts";
-import { parseMemory, SAVED_MEMBERS } from "../../src/agent/pool/saved-members.ts";
+import { parseMemory, type PoolMemory, SAVED_MEMBERS } from "../../src/agent/pool/saved-members.ts";
 import { decodeAnswer, encodeRequest } from "../../src/codec/gossip-message.ts";
 import type { Feature } from "../../src/http/feature.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { concat, text, utf8 } from "../../src/util/bytes.ts";
+import { concat, text } from "../../src/util/bytes.ts";
 import { VERSION } from "../../src/version.ts";
 import { openLogStore } from "./storage/log-store.ts";
 
-/** Versions up to 0.7.0 do not write this file. */
-const CHECKED_BLOB = "upgrade-checked";
 /** Whoever is silent for this long is refused later, if need be. */
 const WAIT_MS = 2000;
 /** Each one answers with the whole pool. */
@@ -24,41 +22,41 @@ const MEMBERS_ASKED = 8;
 /** Comes last, so that keys and certificates are loaded. */
 export const upgradeCheck: Feature = { routes: [], attach: (agent) => ({ load: () => check(agent) }) };
 
+async function savedPool({ platform }: Agent, kind: PoolKind): Promise<PoolMemory | null> {
+  const bytes = await platform.blobs.read(SAVED_MEMBERS[kind]);
+  return bytes === null ? null : parseMemory(text(bytes));
+}
+
 async function check(agent: Agent): Promise<void> {
-  const { config, platform, lan, wan, network, datacenter, log } = agent;
-  const { blobs } = platform;
-  if (!config.server || (await blobs.read(CHECKED_BLOB)) !== null) return;
-  // Every server that has run has saved its members.
-  if ((await blobs.read(SAVED_MEMBERS.lan)) !== null) {
-    const older = new Set<string>();
-    const note = async (who: string, isOlder: Promise<boolean>): Promise<unknown> => (await isOlder) && older.add(who);
-    const ask = (who: string, address: string, name: string): Promise<unknown> =>
-      note(`${who} at ${address}`, isOlderPeer(network.client, { address, datacenter: name }));
-    // The start itself reports damaged data.
-    const workers = agent.serverRole.isFromInit ? await askWorkers(agent).catch(() => []) : [];
-    const answers = Promise.allSettled([
-      lan.gossip && askPool(agent, lan.gossip, "lan", older),
-      wan?.pool && askPool(agent, wan.pool, "wan", older),
-      config.witness && ask("The witness", config.witness.address, datacenter),
-      ...config.remoteDatacenters.map(({ name, address }) => ask(`Datacenter '${name}'`, address, name)),
-      ...workers.map(([who, isOlder]) => note(who, isOlder)),
-    ]);
-    // The agent's own timers do not run yet.
-    const over = new AbortController();
-    await Promise.race([answers, sleep(WAIT_MS, null, { signal: over.signal })]);
-    over.abort();
-    const [first, ...others] = older;
-    if (first !== undefined) {
-      const more =
-        others.length === 0
-          ? ""
-          : ` Also older: ${others.slice(0, 10).join(", ")}${others.length > 10 ? " and more" : ""}.`;
-      throw new OperationalError("unsupported", `${olderMessage(first)}.${more} This server has not changed its data`);
-    }
+  const { config, lan, wan, network, datacenter } = agent;
+  // Every version rewrites its saved members, so they also show a downgrade since the last check.
+  const saved = config.server ? await savedPool(agent, "lan") : null;
+  if (saved === null || saved.version === VERSION) return;
+  const older = new Set<string>();
+  const note = async (who: string, isOlder: Promise<boolean>): Promise<unknown> => (await isOlder) && older.add(who);
+  const ask = (who: string, address: string, name: string): Promise<unknown> =>
+    note(`${who} at ${address}`, isOlderPeer(network.client, { address, datacenter: name }));
+  // The start itself reports damaged data.
+  const workers = agent.serverRole.isFromInit ? await askWorkers(agent).catch(() => []) : [];
+  const answers = Promise.allSettled([
+    lan.gossip && askPool(agent, lan.gossip, "lan", older),
+    wan?.pool && askPool(agent, wan.pool, "wan", older),
+    config.witness && ask("The witness", config.witness.address, datacenter),
+    ...config.remoteDatacenters.map(({ name, address }) => ask(`Datacenter '${name}'`, address, name)),
+    ...workers.map(([who, isOlder]) => note(who, isOlder)),
+  ]);
+  // The agent's own timers do not run yet.
+  const over = new AbortController();
+  await Promise.race([answers, sleep(WAIT_MS, null, { signal: over.signal })]);
+  over.abort();
+  const [first, ...others] = older;
+  if (first !== undefined) {
+    const more =
+      others.length === 0
+        ? ""
+        : ` Also older: ${others.slice(0, 10).join(", ")}${others.length > 10 ? " and more" : ""}.`;
+    throw new OperationalError("unsupported", `${olderMessage(first)}.${more} This server has not changed its data`);
   }
-  await blobs
-    .write(CHECKED_BLOB, utf8(VERSION))
-    .catch((error: unknown) => log.warn(`failed to write ${CHECKED_BLOB}`, { error }));
 }
 
 /** Only the store lists invited Workers, so it is replayed in memory. */
@@ -79,7 +77,7 @@ async function askWorkers(agent: Agent): Promise<[who: string, isOlder: Promise<
 
 /** Exchanges an empty state with some members, which tells them nothing and shows whom they know. */
 async function askPool(agent: Agent, pool: GossipPool, kind: PoolKind, older: Set<string>): Promise<unknown> {
-  const { config, platform, encryption, datacenter } = agent;
+  const { config, encryption, datacenter } = agent;
   const from = pool.self.name;
   const state = { members: [], time: 0, eventTime: 0, events: [] };
   const body = concat([
@@ -94,7 +92,7 @@ async function askPool(agent: Agent, pool: GossipPool, kind: PoolKind, older: Se
   };
   const askSome = (addresses: readonly string[]): Promise<unknown> =>
     Promise.allSettled(addresses.slice(0, MEMBERS_ASKED).map(ask));
-  const { members } = parseMemory(text((await platform.blobs.read(SAVED_MEMBERS[kind])) ?? new Uint8Array(0)));
+  const members = (await savedPool(agent, kind))?.members ?? [];
   const { addresses } = kind === "lan" ? config.retryJoin : config.retryJoinWan;
   return Promise.allSettled([
     askSome(members.toSorted((a, b) => Number(b.isAlive) - Number(a.isAlive)).map(({ address }) => address)),

@@ -1,17 +1,28 @@
 // Asks a server whether it is there, and whether it can serve.
 import { OperationalError } from "../types/error.ts";
+import { concat, text, utf8 } from "../util/bytes.ts";
+import { VERSION } from "../version.ts";
 import type { CallTerms } from "./link/liveness.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 
-/** A server replies to this path at once, with one of the bytes below. */
+/** A server or a witness replies to this path at once, with `pingReply`. */
 export const PING_PATH = "/rpc/1/ping";
-/** The server is a Worker. */
+/** The first byte of the reply, from a Worker. */
 export const BILLED = 1;
 /** The server leads or knows its leader, or it does not. */
 export const HAS_LEADER = 2;
 export const NO_LEADER = 3;
-/** A second byte, if the server is short of CPU. */
+/** The second byte, if the server is short of CPU. */
 export const STARVED = 1;
+
+const OWN_VERSION = utf8(VERSION);
+
+/** Two bytes, and then the version. */
+export const pingReply = (first: number, isStarved = false): Uint8Array =>
+  concat([Uint8Array.of(first, isStarved ? STARVED : 0), OWN_VERSION]);
+
+/** The version in such a reply. It is "" from 0.8.0 and earlier. */
+export const versionIn = (reply: Uint8Array): string => text(reply.subarray(2));
 
 const NOTHING = new Uint8Array(0);
 /** It goes the way of the requests that it asks about, so it may wait behind them. */

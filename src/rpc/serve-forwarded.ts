@@ -26,7 +26,7 @@ import { HANG_UP, type OnGone, OpenQueries } from "./hang-up.ts";
 import type { CallTerms } from "./link/liveness.ts";
 import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
-import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH, STARVED } from "./ping.ts";
+import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH, pingReply } from "./ping.ts";
 import { isRequestId, isWriteId, type RequestOutcomes } from "./deduplicate-commands.ts";
 import {
   type ActionRequest,
@@ -85,9 +85,8 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   const open = new OpenQueries();
   dispatcher.serve(PING_PATH, () => {
     const { topology } = host.route;
-    if (topology.sleeps?.(topology.datacenter) === true) return Uint8Array.of(BILLED);
-    const said = host.server.leader === null ? NO_LEADER : HAS_LEADER;
-    return host.isStarved?.() === true ? Uint8Array.of(said, STARVED) : Uint8Array.of(said);
+    if (topology.sleeps?.(topology.datacenter) === true) return pingReply(BILLED);
+    return pingReply(host.server.leader === null ? NO_LEADER : HAS_LEADER, host.isStarved?.());
   });
   dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);

@@ -1,5 +1,5 @@
 // The rules by which a pool refuses a member: another datacenter, another cluster, a segment, a duplicate node ID or
-// a version before 0.7.0.
+// a version before 0.8.0.
 import type { MergeRule } from "../../gossip/types.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { OLDER_FORMAT_TAGS, olderMessage } from "./older-agents.ts";

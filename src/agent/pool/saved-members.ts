@@ -4,6 +4,7 @@ import { LAMPORT_TIME_MAX } from "../../gossip/lamport.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
+import { VERSION } from "../../version.ts";
 import type { Logger } from "../telemetry/logger.ts";
 
 /** The saved state of a pool. */
@@ -13,6 +14,8 @@ export interface PoolMemory {
   memberTime: number;
   eventTime: number;
   hasLeft: boolean;
+  /** The version of Proconsul that wrote the file. Up to 0.8.0, they leave it out. */
+  version?: string;
 }
 
 /** The files of the two pools. */
@@ -26,10 +29,11 @@ const BYTES_PER_MS = 32;
 const MEMBER_BYTES_PER_MS = 1;
 
 /** Formats the saved state as text. */
-export function formatMemory({ members, memberTime, eventTime, hasLeft }: PoolMemory): string {
+export function formatMemory({ members, memberTime, eventTime, hasLeft, version }: PoolMemory): string {
   const lines = members.map(({ name, address, isAlive }) => `${isAlive ? "alive" : "failed"}: ${name} ${address}`);
   lines.push(`clock: ${memberTime}`, `event-clock: ${eventTime}`);
   if (hasLeft) lines.push("leave");
+  if (version !== undefined) lines.push(`version: ${version}`);
   return `${lines.join("\n")}\n`;
 }
 
@@ -48,6 +52,7 @@ export function parseMemory(written: string): PoolMemory {
       if (clock[1] === "clock") memory.memberTime = time;
       else memory.eventTime = time;
     } else if (line === "leave") memory.hasLeft = true;
+    else if (line.startsWith("version: ")) memory.version = line.slice("version: ".length);
   }
   return memory;
 }
@@ -102,7 +107,7 @@ export class SavedMembers {
     this.#options.timers.cancel(this.#timer);
     const { blobs, name, log, memory } = this.#options;
     this.#writing = this.#writing.then(async () => {
-      const lines = formatMemory(memory());
+      const lines = formatMemory({ ...memory(), version: VERSION });
       if (lines === this.#written) return;
       try {
         await blobs.write(name, utf8(lines));

@@ -1,7 +1,7 @@
 // Tracks datacenters reached through a gateway (`remote_datacenters`). They do not gossip, so each is pinged, with
 // backoff on failure. The ping measures liveness and distance and verifies the configured name; a datacenter with the
 // wrong name gets no requests. No pings are sent if either side hibernates. Requests then detect failures.
-// A datacenter from before 0.7.0 gets no requests either.
+// A datacenter from before 0.8.0 gets no requests either.
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { BILLED, PING_PATH } from "../../rpc/ping.ts";

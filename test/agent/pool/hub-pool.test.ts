@@ -120,7 +120,7 @@ class World {
 const uuidOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, "0")}`;
 
 function hello(name: string, n: number, more: Record<string, string> = {}): string {
-  const tags = { role: "node", dc: "edge", levels: "1-5", id: uuidOf(n), addr: `10.0.0.${n}`, ...more };
+  const tags = { role: "node", dc: "edge", levels: "1-6", id: uuidOf(n), addr: `10.0.0.${n}`, ...more };
   return encodeMessage({ type: "hello", name, tags, versions: VERSIONS });
 }
 
@@ -265,11 +265,11 @@ test("a spoke agent can leave, and force-leave -prune removes a failed spoke age
   assert.deepEqual(last?.type === "member" && [last.event, last.member.name], ["reap", "m2"]);
 });
 
-test("a spoke agent from before 0.7.0 is refused", async () => {
+test("a spoke agent from before 0.8.0 is refused", async () => {
   const world = new World();
   const pool = await world.instance();
   const link = world.open("a");
-  pool.message(link, hello("m1", 1, { levels: "1-4" }));
-  assert.match(JSON.stringify(link.sent), /"refused".*Member 'm1' runs a version of Proconsul before 0\.7\.0/);
+  pool.message(link, hello("m1", 1, { levels: "1-5" }));
+  assert.match(JSON.stringify(link.sent), /"refused".*Member 'm1' runs a version of Proconsul before 0\.8\.0/);
   assert.deepEqual([link.closedWith, statuses(pool)], [REFUSED, []]);
 });

@@ -1,4 +1,4 @@
-// A running agent refuses those from before 0.7.0, on the virtual clock.
+// A running agent refuses those from before 0.8.0, on the virtual clock.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WitnessEnlistment } from "../../../src/agent/serving/witness-enlistment.ts";
@@ -6,8 +6,8 @@ import { encode } from "../../../src/codec/value.ts";
 import type { PoolState } from "../../../src/gossip/types.ts";
 import { decodeAnswer, encodeRequest } from "../../../src/codec/gossip-message.ts";
 import { openAnswer, requestHead } from "../../../src/agent/pool/datacenter-label.ts";
-import { decodeReply, encodeError } from "../../../src/rpc/envelope.ts";
-import { wrongServer } from "../../../src/rpc/errors.ts";
+import { decodeReply } from "../../../src/rpc/envelope.ts";
+import { BILLED, PING_PATH, pingReply } from "../../../src/rpc/ping.ts";
 import type { Peer } from "../../../src/rpc/peer-calls.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
@@ -18,7 +18,7 @@ import { PoolNetwork, type TestMember } from "./pool-network.ts";
 const names = ({ pool }: TestMember): string[] => pool.members.map(({ name }) => name.split(".")[0]!);
 
 for (const kind of ["lan", "wan"] as const)
-  for (const levels of [null, "1-2", "1-4"])
+  for (const levels of [null, "1-4", "1-5"])
     test(`a member with the format versions ${levels} can neither join the ${kind} pool nor be joined`, async () => {
       const network = new PoolNetwork();
       const [own, old] = ["own", "old"].map((name) => network.member(name, { server: true }, kind)) as [
@@ -40,7 +40,7 @@ for (const kind of ["lan", "wan"] as const)
       assert.ok(own.lines.some((line) => line.includes("[WARN]") && line.includes(OLDER)));
     });
 
-test("a member of 0.7.0 joins although it lists an older one, which is left out", async () => {
+test("a member of 0.8.0 joins although it lists an older one, which is left out", async () => {
   const network = new PoolNetwork();
   const own = network.member("own");
   await own.start();
@@ -49,7 +49,7 @@ test("a member of 0.7.0 joins although it lists an older one, which is left out"
     const record = { name, address, hub, tags: { ...tags, levels }, versions };
     return { member: record, incarnation: 1, state: "alive", leaving: false, time: 0 };
   };
-  const members = [row(network.member("old"), "1-4"), row(network.member("recent"), "1-5")];
+  const members = [row(network.member("old"), "1-5"), row(network.member("recent"), "1-6")];
   const state = { members, time: 0, eventTime: 0, events: [] };
   const request = encodeRequest({ type: "push-pull", from: "recent", join: true, state });
   const reply = await own.pool.handle("10.0.0.3", concat([requestHead({ kind: "lan", datacenter: "dc1" }), request]));
@@ -67,7 +67,8 @@ for (const sleeps of [false, true])
         remoteDatacenters: datacenter === "dc1" ? [{ name: "edge", address, token: "", sleeps }] : [],
       }),
       platformOf: (node) => ({
-        fetch: async (request) => (isOlder ? new Response(olderReply().slice()) : cluster.fetch(node, request)),
+        fetch: async (request) =>
+          isOlder ? new Response(olderReply(request.url).slice()) : cluster.fetch(node, request),
       }),
     });
     t.after(() => cluster.stop());
@@ -93,10 +94,9 @@ test("a leader removes an older witness once both servers are healthy, and adds 
   const change = async ({ kind }: { kind: string }) => void (kind === "add" ? servers.push(witness) : servers.pop());
   const logged: unknown[] = [];
   let isOlder = true;
-  const call = async ({ id }: Peer): Promise<Uint8Array> => {
-    if (id === "") return encode({ id: "w", level: 6 });
-    if (isOlder) return decodeReply(olderReply());
-    return decodeReply(encodeError(wrongServer(`agent ${id} is not here: this is w`)));
+  const call = async (_peer: Peer, path: string): Promise<Uint8Array> => {
+    if (isOlder) return decodeReply(olderReply(`/witness/dc1${path}`));
+    return path === PING_PATH ? pingReply(BILLED) : encode({ id: "w", level: 6 });
   };
   const enlistment = new WitnessEnlistment({
     address,

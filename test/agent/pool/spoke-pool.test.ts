@@ -79,11 +79,11 @@ test("a spoke agent reconnects to a lost hub, unless it was stopped", async () =
   }
 });
 
-test("a spoke agent does not attach to a Worker from before 0.7.0", async () => {
+test("a spoke agent does not attach to a Worker from before 0.8.0", async () => {
   const { pool, time, sockets } = new Setting();
   await pool.start();
   await time.advance(0);
-  const tags = { ...pool.self.tags, role: "consul", levels: "1-4" };
+  const tags = { ...pool.self.tags, role: "consul", levels: "1-5" };
   sockets[0]!.message(encodeMessage({ type: "welcome", members: [{ ...pool.self, name: "worker", tags }] }));
   await time.advance(0);
   assert.equal(pool.members.length, 1);

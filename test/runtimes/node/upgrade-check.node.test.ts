@@ -1,7 +1,7 @@
-// A real server at its first start after an upgrade, beside stand-ins for agents from before 0.7.0.
+// A real server at its first start after an upgrade, beside stand-ins for agents from before 0.8.0.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { appendFileSync, existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -11,6 +11,7 @@ import { OLDER, olderReply, startOlder } from "../../agent/pool/older-stand-ins.
 import { PoolNetwork } from "../../agent/pool/pool-network.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type AgentOptions, eventually, startAgent, temporaryDir } from "../../support/process.ts";
+import { releasedTool } from "../../system/upgrades/released.ts";
 
 /** Returns the address of a member that is alone in its pool. */
 async function member(t: TestContext, kind: "lan" | "wan", levels: string | null): Promise<string> {
@@ -30,7 +31,7 @@ async function url(t: TestContext, answer: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-const older: RequestListener = (_request, response) => void response.end(olderReply());
+const older: RequestListener = (request, response) => void response.end(olderReply(request.url!));
 
 function scratch(t: TestContext): string {
   const { path, remove } = temporaryDir();
@@ -38,13 +39,16 @@ function scratch(t: TestContext): string {
   return path;
 }
 
-/** A data directory as 0.7.0 leaves it. */
-async function earlierData(t: TestContext): Promise<{ dataDir: string }> {
-  const dataDir = scratch(t);
-  const agent = await startAgent({ dataDir });
+async function runRelease(dataDir: string): Promise<void> {
+  const agent = await startAgent({ dataDir, tool: releasedTool() });
   await agent.send("PUT", "/v1/kv/kept", "x");
   await agent.stop();
-  rmSync(join(dataDir, "upgrade-checked"));
+}
+
+/** A data directory as 0.8.0 leaves it, which has made its own check. */
+async function earlierData(t: TestContext): Promise<{ dataDir: string }> {
+  const dataDir = scratch(t);
+  await runRelease(dataDir);
   return { dataDir };
 }
 
@@ -71,23 +75,31 @@ test("it stops for each kind of older agent, names it, and leaves its data as it
     assert.deepEqual(filesIn(dataDir), before);
   };
   await stops("Member 'old'", { retry_join: [await member(t, "lan", null)] });
-  await stops("Member 'old.dc1'", { retry_join_wan: [await member(t, "wan", "1-4")] });
+  await stops("Member 'old.dc1'", { retry_join_wan: [await member(t, "wan", "1-5")] });
   await stops(`Datacenter 'edge' at ${address}`, { remote_datacenters: [{ name: "edge", address }] });
   await stops(`The witness at ${address}/witness/dc1`, { witness: { address, token: "a-token-of-the-witness" } });
-  appendFileSync(join(dataDir, "serf%2Flocal.snapshot"), `alive: old ${await member(t, "lan", "1-4")}\n`);
+  appendFileSync(join(dataDir, "serf%2Flocal.snapshot"), `alive: old ${await member(t, "lan", "1-5")}\n`);
   await stops("Member 'old'", {});
 });
 
-test("it starts beside 0.7.0 and silent peers, and after that an older agent cannot stop it", async (t) => {
+test("it starts beside 0.8.0 and silent peers, and after that an older agent cannot stop it", async (t) => {
   const { dataDir } = await earlierData(t);
   const silent = { remote_datacenters: [{ name: "edge", address: await url(t, () => {}) }] };
-  const first = await serves(t, { dataDir, config: { ...silent, retry_join_wan: [await member(t, "wan", "1-5")] } });
+  const first = await serves(t, { dataDir, config: { ...silent, retry_join_wan: [await member(t, "wan", "1-6")] } });
   assert.equal((await first.send("GET", "/v1/kv/kept?raw")).text, "x");
-  await first.kill9();
+  await first.stop();
   rmSync(join(dataDir, "serf%2Fremote.snapshot"), { force: true });
-  const later = await serves(t, { dataDir, config: { retry_join: [await member(t, "lan", "1-4")] } });
+  const later = await serves(t, { dataDir, config: { retry_join: [await member(t, "lan", "1-5")] } });
   await eventually("it logs the refusal", () => later.log().includes(`Member 'old' ${OLDER}`));
   assert.equal((await later.send("GET", "/v1/agent/members")).json().length, 1);
+});
+
+test("it checks again after a downgrade, in which an older agent may have joined", async (t) => {
+  const { dataDir } = await earlierData(t);
+  await (await serves(t, { dataDir })).stop();
+  await runRelease(dataDir);
+  const config = { retry_join: [await member(t, "lan", "1-5")] };
+  await assert.rejects(serves(t, { dataDir, config }), new RegExp(`Member 'old' ${OLDER}`));
 });
 
 test("a new server only refuses an older datacenter", async (t) => {
@@ -97,5 +109,4 @@ test("a new server only refuses an older datacenter", async (t) => {
     config: { remote_datacenters: [{ name: "edge", address: await url(t, older) }] },
   });
   await eventually("it logs the refusal", () => agent.log().includes(`Datacenter 'edge' ${OLDER}`));
-  assert.ok(existsSync(join(dataDir, "upgrade-checked")));
 });

@@ -52,7 +52,7 @@ function gatewayTo({ platform, timers }: Agent, { token }: InvitedWorker): Gatew
   });
 }
 
-/** True if the Worker runs a version before 0.7.0. @throws as `isOlderPeer`. */
+/** True if the Worker runs a version before 0.8.0. @throws as `isOlderPeer`. */
 export function isOlderWorker(agent: Agent, worker: InvitedWorker): Promise<boolean> {
   const { config, datacenter, network, timers } = agent;
   const identity = { id: config.nodeId, datacenter, address: "" };
