@@ -12,8 +12,6 @@ import { type LinkSink, PeerLink } from "./peer-link.ts";
 export const STREAM_PATH = "/rpc/1/stream";
 /** The content type of both bodies. */
 export const STREAM_TYPE = "application/x-proconsul-frames";
-/** Requests and responses have this header, because 0.7.0 confirms no pieces without it. */
-export const PACED_HEADER = "X-Proconsul-Paced";
 
 /** Callers send a heartbeat every three seconds or more often. After this much silence, the caller is presumed gone. */
 const SILENCE_MS = 15_000;

@@ -21,7 +21,6 @@ import {
   routeThroughFollower,
   secure,
   startDatacenter,
-  until,
 } from "./datacenter.ts";
 import { GROUPS, KEY_FORMS, type Workload } from "./workloads.ts";
 
@@ -97,10 +96,6 @@ async function compareKeyForms(side: string, command: readonly string[]): Promis
   const forms = new Map<string, readonly [Workload, Datacenter]>();
   for (const [form, workload] of Object.entries(KEY_FORMS)) {
     const datacenter = await startDatacenter(command);
-    // On 0.7.0 this raises the format version, which the header does not.
-    await until("strict write", () =>
-      datacenter.leader.ask("PUT", `/v1/once/kv/first?once-key=k&once-start=${Date.now()}`, 1),
-    );
     forms.set(form, [workload, datacenter]);
   }
   await new Turns(forms, rounds).compare((form) => measure(`put-keyed on ${side}`, ...form));

@@ -21,12 +21,10 @@ export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): Ch
         },
       },
     ];
-  // A leader of 0.7.0 lists the agent CA under this name too.
-  const changed = facts.Changed.filter((part) => part !== "the authority");
   const Problem =
     facts.SavedMs === null
       ? "No recovery file has been saved. If every server is lost, a backup alone cannot bring the datacenter back."
-      : `The recovery file is outdated. This has changed: ${changed.join(", ")}.`;
+      : `The recovery file is outdated. This has changed: ${facts.Changed.join(", ")}.`;
   const Remedy = "Save it, and move it away from the servers. It holds the datacenter's keys.";
   return [{ Severity: "warning", Problem, Remedy, Commands: ["proconsul recovery-file save proconsul.recovery"] }];
 }

@@ -173,10 +173,10 @@ export class IdempotentWrite {
 const unquoted = (header: string): string =>
   /^"((?:[ !#-[\]-~]|\\["\\]){0,255})"(?:$|;)/.exec(header)?.[1]!.replaceAll(/\\(.)/g, "$1") ?? header;
 
-/** A leader of 0.7.0 cannot raise the format version, or Consul still has the data. Nothing was written. */
+/** Consul still has the data. Nothing was written. */
 const isUnsupported = (error: unknown): error is OperationalError =>
   error instanceof OperationalError &&
-  (error.code === "unsupported" || error.code === "migrating" || (error.code === "refused" && error.status === 503));
+  (error.code === "migrating" || (error.code === "refused" && error.status === 503));
 
 function hashOf(fields: readonly unknown[], body: Uint8Array | null = null): string {
   const hash = bulkSha256();

@@ -298,7 +298,7 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
   return wire === undefined ? (value as R) : readable(() => wire.unpack(value, target));
 }
 
-/** The reply to a call whose endpoint this agent lacks. Callers match on the text, also those of 0.7.0. */
+/** The reply to a call whose endpoint this agent lacks. Callers match on the text. */
 export const unknownEndpoint = (name: string): OperationalError =>
   new OperationalError("unsupported", `servers of this version know no ${name}`, { subcode: "endpoint-unknown" });
 

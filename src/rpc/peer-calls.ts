@@ -11,7 +11,7 @@ import type { RequestIds } from "./deduplicate-commands.ts";
 import { wrongServer } from "./errors.ts";
 import { Link } from "./link/link.ts";
 import { type CallTerms, TrackedCall } from "./link/liveness.ts";
-import { CLUSTER_MARK, isRaftPath, type RaftCluster } from "./raft-cluster.ts";
+import { CLUSTER_MARK, isRaftPath, NO_LOG } from "./raft-cluster.ts";
 
 /** Handles calls to one path. An error that it throws is returned to the caller. */
 export type PeerHandler = (from: Peer, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;
@@ -37,7 +37,7 @@ export interface Peer {
 /** Dispatches incoming calls to their handlers. */
 export class PeerDispatcher {
   /** Runs before each call of Raft, with the cluster that it names. @throws OperationalError to refuse it. */
-  admitRaft: (from: Peer, cluster: string | null) => void = () => {};
+  admitRaft: (from: Peer, cluster: string) => void = () => {};
   readonly #identity: PeerIdentity;
   readonly #handlers = new Map<string, PeerHandler>();
   readonly #bug: (error: unknown) => void;
@@ -102,7 +102,8 @@ export class PeerDispatcher {
     if ((request.path !== path && !isNamed) || handler === undefined)
       throw new OperationalError("unsupported", `this agent's version does not support calls to ${path}`);
     const caller = { id: request.from, address: request.address };
-    if (isRaft) this.admitRaft(caller, isNamed ? request.path.slice(path.length + CLUSTER_MARK.length) : null);
+    if (isNamed) this.admitRaft(caller, request.path.slice(path.length + CLUSTER_MARK.length));
+    else if (isRaft) throw wrongServer("the call names no cluster: upgrade the older server");
     return handler(caller, request.body);
   }
 }
@@ -129,9 +130,7 @@ export class PeerClient {
   /** Called when a server of this datacenter says that a call was not meant for it. */
   misdirected: (peer: Peer) => void = () => {};
   /** The cluster that this server's calls of Raft name. */
-  raft: RaftCluster | null = null;
-  /** The addresses at which 0.7.0 answers those calls. */
-  readonly #unnamed = new Set<string>();
+  raftCluster: () => string = () => NO_LOG;
 
   constructor(identity: PeerIdentity, peers: Peers, requestIds: RequestIds, timers: Timers) {
     this.#timers = timers;
@@ -146,35 +145,8 @@ export class PeerClient {
    * @throws OperationalError the peer's error; `unreachable` if the call certainly did not arrive; `timeout` or
    * `outcome-unknown` if it may have.
    */
-  call(peer: Peer, path: string, body: Pieces, terms: CallTerms | number): Promise<Uint8Array> {
-    const { raft } = this;
-    if (raft === null || !isRaftPath(path)) return this.#call(peer, path, path, body, terms);
-    const send = (said: string): Promise<Uint8Array> => this.#call(peer, path, said, body, terms);
-    const named = path + CLUSTER_MARK + raft.id;
-    return raft.isInLog ? send(named) : this.#namedIfPossible(peer.address, send, named, path);
-  }
-
-  async #namedIfPossible(
-    address: string,
-    send: (said: string) => Promise<Uint8Array>,
-    named: string,
-    plain: string,
-  ): Promise<Uint8Array> {
-    try {
-      return await send(this.#unnamed.has(address) ? plain : named);
-    } catch (error) {
-      const { code } = error as OperationalError;
-      // It may be restarting with a newer version.
-      if (code === "unreachable") this.#unnamed.delete(address);
-      if (code !== "unsupported") throw error;
-    }
-    const answer = await send(plain);
-    this.#unnamed.add(address);
-    return answer;
-  }
-
-  /** @param said the path in the envelope. */
-  async #call(peer: Peer, path: string, said: string, body: Pieces, terms: CallTerms | number): Promise<Uint8Array> {
+  async call(peer: Peer, path: string, body: Pieces, terms: CallTerms | number): Promise<Uint8Array> {
+    const said = isRaftPath(path) ? path + CLUSTER_MARK + this.raftCluster() : path;
     const named: CallTerms = typeof terms === "number" ? { kind: "request", workMs: terms } : terms;
     const pieces = [this.#head(peer, said), ...listOf(body)];
     const request = named.isCopied === true ? concat(pieces, borrow(lengthOf(pieces))) : join(pieces);

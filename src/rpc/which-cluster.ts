@@ -19,10 +19,9 @@ export interface ClusterIdentity extends Peer {
   /** The servers of its Raft configuration. */
   readonly servers: readonly (Peer & { readonly voter?: boolean })[];
   readonly isLeading?: boolean;
-  /** Version 0.7.0 says neither this nor the next. */
   readonly hasLeader?: boolean;
-  /** As `RaftCluster.isInLog`. */
-  readonly isInLog?: boolean;
+  /** The ID is in Raft's configuration. */
+  readonly isInLog: boolean;
 }
 
 /** What a server from `init -rebuild` says of itself. Believe it only from one that has shown its certificate. */

@@ -336,7 +336,7 @@ test("an abandoned snapshot download spokes nothing on the server", async () => 
       }
     }
     const { route } = client.running.agent;
-    const save = async () => route.act(newRequest(snapshotSave, { stale: false, packed: true }, askedBy("")));
+    const save = async () => route.act(newRequest(snapshotSave, { stale: false }, askedBy("")));
 
     const givenUp = (await cluster.run(save())).tar();
     await cluster.run(givenUp.next());

@@ -6,7 +6,7 @@ import { encodeError } from "../../../src/rpc/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { borrow, giveBack } from "../../../src/util/spare-buffers.ts";
 import { type LinkSink, PeerLink } from "../../peer-link.ts";
-import { PACED_HEADER, serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
+import { serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
 import type { OpenPeerStream, OpenStream, StreamOptions } from "../../peer-stream-client.ts";
 import type { PeerHandle } from "../../peer-call-limits.ts";
 import { BINDING_LINE, channelBinding } from "../tls/channel-binding.ts";
@@ -27,7 +27,7 @@ const LF = 10;
 const SEMICOLON = 59;
 const END_OF_HEAD = "\r\n\r\n";
 const STREAM_START: Buffer = Buffer.from(`POST ${STREAM_PATH} HTTP/1.1\r\n`);
-const STREAM_HEADERS = `${PACED_HEADER}: 1\r\n${BINDING_LINE}Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store, no-transform\r\nTransfer-Encoding: chunked\r\n`;
+const STREAM_HEADERS = `${BINDING_LINE}Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store, no-transform\r\nTransfer-Encoding: chunked\r\n`;
 const REFUSED: Buffer = Buffer.from("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
 /** Decodes a chunked body. */

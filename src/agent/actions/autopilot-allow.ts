@@ -1,5 +1,4 @@
-// A leader of 0.7.0 below format version 3 drops autopilot's Enterprise settings, unless this call comes first.
-// Its agents send it too.
+// Agents of 0.8.0 make this call before they write autopilot's Enterprise settings, and fail if the leader lacks it.
 import { toWrite } from "../../acl/rights.ts";
 import type { Uint64 } from "../../types/records.ts";
 import type { AgentAction } from "./action.ts";

@@ -28,8 +28,8 @@ export function modeIn(access: unknown): AccessMode | undefined {
   return mode;
 }
 
-/** Stages a snapshot on a server. With `stale`, its store need not be current. 0.7.0 compresses only if `packed`. */
-export const snapshotSave: AgentAction<{ stale: boolean; packed: true }, SnapshotDownload> = {
+/** Stages a snapshot on a server. With `stale`, its store need not be current. */
+export const snapshotSave: AgentAction<{ stale: boolean }, SnapshotDownload> = {
   kind: "action",
   at: "server",
   isWrite: false,

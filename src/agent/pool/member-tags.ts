@@ -34,9 +34,6 @@ export const MEMBER_VERSIONS: ProtocolVersions = {
 /** The tag in which an agent sets how long it stays in the pool after failing. */
 export const RECONNECT_TIMEOUT_TAG = "rc_tm";
 
-/** Without this tag, agents of 0.7.0 send their whole state instead of a digest. */
-const DIGEST_TAG = "ft_digest";
-
 /** The tag in which a `-dev` server says where it keeps its log. */
 export const DEV_TAG = "dev";
 
@@ -66,7 +63,6 @@ export function memberTags(config: AgentConfig, more: Iterable<[string, string]>
     ["vsn_max", "3"],
     ["build", `${CONSUL_VERSION}:proconsul-${BUILD}`],
     ["levels", formatVersionsText()],
-    [DIGEST_TAG, "1"],
     ...more,
   ];
   if (config.server) {
@@ -97,9 +93,6 @@ export function isServer(tags: Tags): boolean {
 
 /** Reports whether a server's tags are those of a read replica. */
 export const isReadReplica = (tags: Tags): boolean => tags.read_replica === "1" || tags.nonvoter === "1";
-
-/** The highest format version that a member supports. */
-export const highestFormat = ({ levels = "1" }: Tags): number => Number(levels.split("-").at(-1));
 
 /** Caches parsed tags, which every request needs. A member keeps the same tags object until its tags change. */
 const read = new WeakMap<Tags, { readonly address: string; readonly server: ServerTags | null }>();

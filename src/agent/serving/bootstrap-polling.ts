@@ -21,7 +21,7 @@ import { agreedPeers, agreedId, counted, nextPromise, type Prospect, whyWaiting 
 import type { BootstrapState } from "./bootstrap-state.ts";
 import type { GroupFormat } from "./group-format.ts";
 import type { ServerCluster } from "./server-cluster.ts";
-import { type Hello, isHello, isReadReplica, unwrapped } from "./server-hello.ts";
+import { type Hello, isHello, isReadReplica } from "./server-hello.ts";
 import type { StrayServers } from "./stray-servers.ts";
 
 /** The path by which servers introduce themselves. */
@@ -90,7 +90,7 @@ export class BootstrapDirectory {
 
   serve(dispatcher: PeerDispatcher): void {
     dispatcher.serve(HELLO_PATH, (_from, body) => {
-      this.#note(unwrapped(decode(body)));
+      this.#note(decode(body) as Hello);
       return encode(this.#description());
     });
   }
@@ -145,7 +145,7 @@ export class BootstrapDirectory {
     const answers = new Map<string, Hello>();
     const ask = async (peer: Peer): Promise<void> => {
       try {
-        const answer = unwrapped(decode(await client.call(peer, HELLO_PATH, hello, TIMEOUT_MS)));
+        const answer = decode(await client.call(peer, HELLO_PATH, hello, TIMEOUT_MS)) as Hello;
         if (!this.#note(answer)) return void this.#reached.delete(peer.id);
         answers.set(answer.member.id, answer);
         this.#reached.add(answer.member.id);
@@ -176,7 +176,6 @@ export class BootstrapDirectory {
     return {
       member,
       address,
-      expect,
       ownExpect: expect,
       state,
       configuration: raft.configuration,

@@ -19,8 +19,7 @@ function viewOf(configuration: Configuration, hellos: readonly Hello[]): Emptied
   const survivors = hellos.filter(({ state, member }) => state !== "empty" && isVoter(configuration, member.id));
   const absent = voters.filter(({ id }) => !survivors.some(({ member }) => member.id === id));
   // An initial server that still has its promise has lost nothing, and is about to take the first configuration.
-  const isLate = ({ knows, ownExpect }: Hello): boolean =>
-    ownExpect !== undefined && voters.every(({ id }) => knows.includes(id));
+  const isLate = ({ knows }: Hello): boolean => voters.every(({ id }) => knows.includes(id));
   // One with a new id may have got a log from a leader that had not yet noticed the loss. It still has no vote.
   const returned = hellos.filter(
     (hello) =>

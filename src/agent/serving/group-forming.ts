@@ -55,7 +55,7 @@ export class GroupForming implements ServerPart {
     }));
     const cluster = (this.cluster = new ServerCluster({ ...options, file }));
     const strays = (this.strays = new StrayServers({ ...options, cluster }));
-    client.raft = cluster;
+    client.raftCluster = () => cluster.id;
     client.cluster = () => (server.fence === null ? cluster.value : "");
     client.misdirected = (peer) => void strays.check(peer);
     this.#bootstrapState = new BootstrapState(platform.raftFiles ?? platform.blobs);

@@ -2,20 +2,17 @@
 // is only a copy. A log from before that has nothing but the file. src/agent/DESIGN.md has the rules.
 import { findServer } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
-import { isOwnCluster, NO_LOG, type RaftCluster } from "../../rpc/raft-cluster.ts";
+import { NO_LOG } from "../../rpc/raft-cluster.ts";
 import type { Peer } from "../../rpc/peer-calls.ts";
 import type { ClusterIdentity } from "../../rpc/which-cluster.ts";
 import type { Server } from "../../server/server.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";
-import type { LanPools } from "../pool/choose-lan-pool.ts";
-import { CLUSTER_TAG, type ClusterId } from "../pool/cluster-id.ts";
-import { serverWithId } from "../pool/known-servers.ts";
+import type { ClusterId } from "../pool/cluster-id.ts";
 import { serverAddress } from "../pool/member-address.ts";
 
 /** The dependencies of `ServerCluster`. */
 export interface ServerClusterOptions extends Pick<AgentBasics, "config" | "platform"> {
-  readonly lan: LanPools;
   readonly server: Server;
   readonly file: ClusterId;
 }
@@ -27,7 +24,7 @@ export const smallestId = ({ servers }: Configuration): string =>
   servers.flatMap(({ id, witness }) => (witness === true ? [] : [id])).sort()[0] ?? "";
 
 /** One server's cluster ID. */
-export class ServerCluster implements RaftCluster {
+export class ServerCluster {
   readonly #options: ServerClusterOptions;
   /** The ID of the group whose entries would be the first in this log. */
   #offered = "";
@@ -41,10 +38,12 @@ export class ServerCluster implements RaftCluster {
     return this.#inLog ?? this.#options.file.value;
   }
 
+  /** What its calls of Raft name. */
   get id(): string {
     return this.#options.server.hasRaftState ? this.value : NO_LOG;
   }
 
+  /** The ID is in Raft's configuration. */
   get isInLog(): boolean {
     return this.#inLog !== undefined;
   }
@@ -103,15 +102,11 @@ export class ServerCluster implements RaftCluster {
     return this.value === "" && findServer(server.raft.configuration, config.nodeId) === undefined;
   }
 
-  /** Whether a call of Raft is taken. @param named null if it comes from 0.7.0 */
-  admits(from: Peer, named: string | null): boolean {
-    const { server, lan } = this.#options;
+  /** Whether a call of Raft that names this cluster is taken. */
+  admits(named: string): boolean {
     if (named === NO_LOG) return true;
-    if (this.#isJoining) this.adopt(named ?? "");
-    if (!server.hasRaftState) return true;
-    if (!isOwnCluster(named, this)) return false;
-    if (named !== null || this.value === "" || lists(server.group.servers, from.id)) return true;
-    return serverWithId(lan.serverMembers, from.id)?.tags[CLUSTER_TAG] === this.value;
+    if (this.#isJoining) this.adopt(named);
+    return !this.#options.server.hasRaftState || named === this.value;
   }
 
   /** A log that has lost its file gets the ID from a server of its group. */
@@ -119,12 +114,12 @@ export class ServerCluster implements RaftCluster {
     const { own } = this;
     const isPeer = lists(own.servers, other.id) && lists(other.servers, own.id);
     // Nobody lacked the ID when it went into the log, so this log may be from an earlier cluster.
-    if (this.value === "" && isPeer && other.isInLog !== true) this.adopt(other.cluster);
+    if (this.value === "" && isPeer && !other.isInLog) this.adopt(other.cluster);
   }
 
   /** True if that server is known to be in another cluster. */
   isForeign({ cluster, isInLog }: ClusterIdentity): boolean {
     if (cluster === "" || cluster === this.value) return false;
-    return this.value !== "" || (isInLog === true && !this.#isJoining);
+    return this.value !== "" || (isInLog && !this.#isJoining);
   }
 }

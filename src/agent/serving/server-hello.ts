@@ -22,8 +22,7 @@ export interface Hello {
   member: PoolMember;
   /** The `host:port` on which it accepts calls. */
   address: string;
-  /** Its `bootstrap_expect`. Version 0.7.0 needs both fields. */
-  expect: number;
+  /** Its `bootstrap_expect`. */
   ownExpect: number;
   /** Its group's first configuration; null if it does not know that. */
   first: Configuration | null;
@@ -45,9 +44,6 @@ export interface Hello {
   levels: ReportedFormats;
 }
 
-/** Takes a description out of the wrapper in which a read replica of 0.7.0 sends it, without validating it. */
-export const unwrapped = (said: unknown): Hello =>
-  ((said as { readReplica?: Hello } | null)?.readReplica ?? said) as Hello;
 /** True if the server has `read_replica`. */
 export const isReadReplica = ({ server }: PoolMember): boolean => server?.meta["read_replica"] === "true";
 
@@ -57,7 +53,7 @@ const where =
     holds(value) ? null : "";
 const name = where((value) => typeof value === "string" && value !== "");
 
-const helloForm = record<Omit<Hello, "expect" | "isDev" | "hasHadLeader">>({
+const helloForm = record<Omit<Hello, "isDev" | "hasHadLeader">>({
   member: record<PoolMember>({
     name,
     id: where((id) => typeof id === "string" && isUuid(id)),

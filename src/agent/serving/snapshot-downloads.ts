@@ -32,8 +32,6 @@ export interface SnapshotDownload {
 /** A snapshot that waits on a server to be pulled. */
 export interface DownloadOffer extends Omit<SnapshotDownload, "tar" | "discard"> {
   readonly id: string;
-  /** Without this, an agent of 0.7.0 would compress the tar again. */
-  readonly isPacked: true;
 }
 
 /** A snapshot is discarded if it is not pulled for this long, or for as long as its last part may be on its way. */
@@ -120,7 +118,7 @@ export class SnapshotDownloads {
     }
     const id = uuid(platform.random(16));
     this.#keep(id, tar(), discard);
-    return { id, isPacked: true, ...head };
+    return { id, ...head };
   }
 
   #keep(id: string, tar: AsyncGenerator<Uint8Array>, discard: () => Promise<void>): void {

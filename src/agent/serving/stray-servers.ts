@@ -54,7 +54,7 @@ export class StrayServers implements ServerPart {
     const { cluster, server } = this.#options;
     dispatcher.admitRaft = (from, named) => {
       if (!server.isOpen) throw new OperationalError("unreachable", "this server has not started yet");
-      if (cluster.admits(from, named)) return;
+      if (cluster.admits(named)) return;
       void this.check(from);
       throw wrongServer("the caller is not in this server's cluster");
     };
@@ -122,8 +122,7 @@ export class StrayServers implements ServerPart {
       const others = server.group.servers.filter(({ id }) => id !== config.nodeId);
       const answered = await Promise.all(others.map(({ address }) => this.#ask(address)));
       if (!isWanted()) return;
-      // A witness of 0.7.0 cannot say.
-      const silent = others.find(({ witness }, at) => !answered[at] && witness !== true);
+      const silent = others[answered.indexOf(false)];
       if (silent === undefined) {
         cluster.adopt(smallestId(server.raft.configuration));
         const fields = { cluster: cluster.value };

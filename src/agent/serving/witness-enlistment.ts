@@ -7,7 +7,6 @@ import type { PeerClient } from "../../rpc/peer-calls.ts";
 import type { Server } from "../../server/server.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
 import { OperationalError } from "../../types/error.ts";
-import { FLOOR_FORMAT } from "../../version.ts";
 import { isOlderPeer, olderMessage } from "../pool/older-agents.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 
@@ -25,7 +24,8 @@ export interface WitnessKeeperOptions {
 
 const CHECK_INTERVAL_MS = 2000;
 const TIMEOUT_MS = 5000;
-const TOO_OLD = "the witness runs a version that lacks this datacenter's format version: deploy its Worker again";
+
+type Enlisted = Extract<WitnessAnswer, { id: string }>;
 
 /** Keeps the witness in the group while this server is the leader. */
 export class WitnessEnlistment {
@@ -34,7 +34,7 @@ export class WitnessEnlistment {
   #isStopped = false;
   /** The last logged error, to avoid repeating it. */
   #lastError = "";
-  /** This leader has seen that the witness is not from before 0.7.0. */
+  /** This leader has seen that the witness is not from before 0.8.0. */
   #isChecked = false;
 
   constructor(options: WitnessKeeperOptions) {
@@ -119,16 +119,12 @@ export class WitnessEnlistment {
   /** The highest format version that the group's witness supports, or null if it does not answer. */
   async formatVersion(address: string): Promise<number | null> {
     const answer = await this.#enlist(address).catch(() => null);
-    return answer === null ? null : (answer.level ?? FLOOR_FORMAT);
+    return answer?.level ?? null;
   }
 
-  async #enlist(address: string): Promise<Extract<WitnessAnswer, { id: string }>> {
+  async #enlist(address: string): Promise<Enlisted> {
     const { client, cluster } = this.#options;
     const order: WitnessOrder = { type: "enlist", cluster: cluster.value };
-    try {
-      return decode(await client.call({ id: "", address }, WITNESS_PATH, encode(order), TIMEOUT_MS)) as { id: string };
-    } catch (error) {
-      throw (error as OperationalError).code === "unsupported" ? new OperationalError("refused", TOO_OLD) : error;
-    }
+    return decode(await client.call({ id: "", address }, WITNESS_PATH, encode(order), TIMEOUT_MS)) as Enlisted;
   }
 }

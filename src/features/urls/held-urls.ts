@@ -25,9 +25,8 @@ export const QUICK_MS = 1000;
 /** Long enough to try the other servers if one refuses the connection. */
 const NEXT_SERVER_MS = 50;
 
-/** True for the error of servers that cannot have such records: those of 0.7.0, or a store that Consul still leads. */
-export const hasNoUrls = (error: unknown): boolean =>
-  error instanceof OperationalError && (error.code === "unsupported" || error.code === "migrating");
+/** True for the error of a store that Consul still leads, which has no such records. */
+export const hasNoUrls = (error: unknown): boolean => error instanceof OperationalError && error.code === "migrating";
 
 /** True if the servers have refused the token. */
 export const isDenied = (error: unknown): boolean =>

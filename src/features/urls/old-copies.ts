@@ -1,4 +1,4 @@
-// An agent drops its own copy of a URL once the datacenter has the same one, as after an upgrade from 0.7.0.
+// An agent drops its own copy of a URL once the datacenter has the same one, as after the rise to format version 6.
 import type { Agent } from "../../agent/agent.ts";
 import type { LocalService } from "../../agent/local/local-state.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";

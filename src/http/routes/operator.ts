@@ -1,5 +1,4 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
-import { autopilotAllow } from "../../agent/actions/autopilot-allow.ts";
 import { keyringChange, keyringList } from "../../agent/actions/keyring.ts";
 import { recoveryPlan, recoveryRun } from "../../agent/actions/recover-quorum.ts";
 import type { KeyringOperation } from "../../agent/keys/keyring-pool.ts";
@@ -221,7 +220,6 @@ async function setAutopilot(c: Context): Promise<Reply> {
   };
   const given = c.query.get("cas");
   const cas = given === null ? null : casOf(given);
-  if (enterprise !== null) await c.act(autopilotAllow, cas);
   const written = await c.command(autopilotSet, { config, cas });
   return cas === null ? TRUE : c.reply(written);
 }

@@ -55,7 +55,7 @@ const SMALL_STATE_BYTES = 1024 * 1024;
 const SMALL_FILE_BYTES = 16 * 1024;
 
 async function save(c: Context): Promise<Reply> {
-  const snapshot = await c.act(snapshotSave, { stale: c.query.has("stale"), packed: true });
+  const snapshot = await c.act(snapshotSave, { stale: c.query.has("stale") });
   const headers = [
     "Content-Type",
     "application/x-gzip",

@@ -15,8 +15,8 @@ export type WitnessOrder =
 
 /** The replies, in the same order as the requests above. */
 export type WitnessAnswer =
-  /** With the highest format version that it supports. Version 0.7.0 does not say. */
-  | { readonly id: string; readonly level?: number }
+  /** With the highest format version that it supports. */
+  | { readonly id: string; readonly level: number }
   /** A name, or null when the caller needs none. */
   | { readonly snapshot: string | null }
   | { readonly part: SnapshotChunk };

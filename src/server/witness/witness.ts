@@ -12,7 +12,7 @@ import { reconcileLog } from "../../raft/options.ts";
 import type { Message, RequestVote, SnapshotPoint, VoteResponse } from "../../raft/types.ts";
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 import { type Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
-import { isOwnCluster } from "../../rpc/raft-cluster.ts";
+import { BILLED, PING_PATH, pingReply } from "../../rpc/ping.ts";
 import { type ClusterIdentity, CLUSTER_PATH } from "../../rpc/which-cluster.ts";
 import { wrongServer } from "../../rpc/errors.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -206,6 +206,7 @@ export class Witness {
       };
       return encode(own);
     });
+    dispatcher.serve(PING_PATH, () => pingReply(BILLED));
     dispatcher.serve(WITNESS_PATH, async (from, body) => encode(await this.#obey(from, orderOf(body) as WitnessOrder)));
   }
 
@@ -246,9 +247,9 @@ export class Witness {
     }
   }
 
-  #requireCluster(named: string | null): void {
+  #requireCluster(named: string): void {
     const { cluster: id } = this.#identity;
-    if (id === "" || isOwnCluster(named, { id, isInLog: this.raft.configuration.cluster !== undefined })) return;
+    if (id === "" || named === id) return;
     throw wrongServer(
       `this witness belongs to another cluster (${id}) with a datacenter of the same name: reset it first with a DELETE request to its address`,
     );

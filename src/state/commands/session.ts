@@ -83,7 +83,7 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
     NodeChecks: input.NodeChecks,
     ServiceChecks: input.ServiceChecks,
     ...(outlivesNode && { OutlivesNode: true }),
-    // A leader of 0.7.0 may put the field in the log, and ignores it.
+    // Logs from below that format version may have the field, which was ignored then.
     ...(input.StrictTTL === true && tx.tables.formatVersion >= STRICT_TTL_FORMAT && { StrictTTL: true }),
     CreateIndex: tx.index,
     ModifyIndex: tx.index,

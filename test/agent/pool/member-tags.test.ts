@@ -53,7 +53,6 @@ test("a server advertises its role and settings in gossip tags", () => {
       vsn_min: "2",
       vsn_max: "3",
       levels: "1-6",
-      ft_digest: "1",
       port: "8300",
       wan_join_port: "8302",
       raft_vsn: "3",

@@ -12,13 +12,14 @@ import { MESSAGE_PATH } from "../../../src/rpc/raft-message-sender.ts";
 import { PeerClient } from "../../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
+import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
 import { Witness } from "../../../src/server/witness/witness.ts";
 
 interface Place {
   readonly witness: Witness;
   order(from: string, order: unknown): Promise<unknown>;
-  /** The cluster that calls name. Null for those of 0.7.0. */
-  names: string | null;
+  /** The cluster that calls name. */
+  names: string;
   /** Sends messages as a server, and returns the replies. */
   say(from: string, ...messages: Message[]): Promise<readonly Message[]>;
 }
@@ -42,12 +43,12 @@ async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => num
       new RequestIds((length) => new Uint8Array(length)),
       new Timers({ now: () => 0, wakeAt: () => {} }),
     );
-    if (place.names !== null) client.raft = { id: place.names, isInLog: true };
+    client.raftCluster = () => place.names;
     return client.call({ id: "", address: "" }, path, body, 0);
   };
   const place: Place = {
     witness,
-    names: null,
+    names: "one",
     order: async (from, order) => ({ ...(decode(await call(from, WITNESS_PATH, encode(order))) as object) }),
     say: async (from, ...messages) =>
       decodeBatch(await call(from, MESSAGE_PATH, encodeBatch(messages.map(encodeMessage)))) ?? [],
@@ -117,8 +118,9 @@ test("a witness refuses the calls of another cluster with the same node IDs, and
   place.names = "one";
   await place.say("a", entries);
   assert.equal(place.witness.raft.lastIndex, 2);
-  place.names = null;
-  await assert.rejects(place.say("a", entries), /reset it first/);
+  const head = encodeRequestHead({ datacenter: "dc1", from: "a", address: "", to: "", path: MESSAGE_PATH });
+  const reply = await place.witness.handle(MESSAGE_PATH, head, "10.0.0.1");
+  assert.throws(() => decodeReply(reply), /names no cluster/);
 });
 
 test("a repeated answer to a pre-vote does not make a far server seem near", async () => {

@@ -2,11 +2,9 @@
 import { toRead } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
-import { highestFormat } from "../../../agent/pool/member-tags.ts";
 import type { FormatHoldUp } from "../../../types/format-hold-up.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { FORMAT_VERSIONS } from "../../../version.ts";
 
 const ASK_MS = 3000;
 
@@ -23,16 +21,12 @@ export const formatHoldUps: AgentAction<null, FormatHoldUp[]> = {
 };
 
 /** Undefined if the leader does not say. */
-export async function askFormat({ route, timers, lan }: Agent, token: string): Promise<FormatHoldUp[] | undefined> {
+export async function askFormat({ route, timers }: Agent, token: string): Promise<FormatHoldUp[] | undefined> {
   try {
     const asking = Promise.resolve(route.act(newRequest(formatHoldUps, null, askedBy(token))));
     return await timers.within(ASK_MS, asking, () => new OperationalError("timeout", "No answer from the leader"));
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;
-    // A leader of 0.7.0 lacks the action, and is itself in the way.
-    const older = lan.serverMembers.filter(
-      ({ status, tags }) => status === "alive" && highestFormat(tags) < FORMAT_VERSIONS.max,
-    );
-    return older.length === 0 ? undefined : older.map(({ name }) => ({ Name: name, Witness: false, Cause: "version" }));
+    return undefined;
   }
 }

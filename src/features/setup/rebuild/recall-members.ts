@@ -72,7 +72,6 @@ export async function recalling(agent: Agent, file: string): Promise<ServerPart>
       for (const address of addresses) {
         if (isStopped) return;
         const target = { client: network.memberClient, peer: { id: "", address }, leaderOnly: false, holdMs: 0 };
-        // Agents up to 0.7.0 do not know the call.
         const told = callAction(target, request).catch(({ code }: OperationalError) => {
           if (code === "conflict") replaces = [];
         });
