@@ -29,7 +29,7 @@ const webSocket: Platform["webSocket"] = (_url, _headers, listener) => {
   };
 };
 
-/** Runs 0.7.0 in these datacenters. */
+/** Runs 0.8.0 in these datacenters. */
 export async function releasedIn(...datacenters: string[]): Promise<ClusterOptions> {
   const old = await releasedMaker();
   return { makerOf: ({ datacenter }) => (datacenters.includes(datacenter) ? old : createAgent) };

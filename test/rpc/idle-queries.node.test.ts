@@ -83,7 +83,7 @@ test("an idle watch ends with its token, and no other token gets its answer", as
 });
 
 for (const old of ["dc1", "edge"])
-  test(`watches work in both directions if ${old} runs 0.7.0`, async (t) => {
+  test(`watches work in both directions if ${old} runs 0.8.0`, async (t) => {
     const { cluster, servers, edge, watch, untilIdle } = await setUp(t, await releasedIn(old));
     const watches = [watch(servers[0]!, "kv/a?raw&dc=edge"), watch(edge, "kv/a?raw&dc=dc1")];
     await untilIdle(...watches);

@@ -70,11 +70,10 @@ test("the rules for its node's name still guard a session without a node", async
   assert.deepEqual((await fetch("GET", "/v1/session/list")).json(), []);
 });
 
-test("beside a server of 0.7.0, OutlivesNode makes the same session on all, whoever leads", async (t) => {
+test("beside a server of 0.8.0, OutlivesNode makes the same session on all, whoever leads", async (t) => {
   const cluster = await Cluster.start(3, { makerOf: ({ name }) => (name === "s1" ? released : createAgent) });
   t.after(() => cluster.stop());
   await cluster.advance(8000);
-  // A leader of this version comes first, and brings the format that such sessions need.
   for (const next of cluster.nodes.slice(0, 2).toReversed()) {
     if (cluster.leader !== next) await send(next, "POST", `operator/raft/transfer-leader?id=${next.id}`);
     await cluster.untilLeader([next]);

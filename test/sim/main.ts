@@ -25,7 +25,7 @@ const USAGE = `npm run sim -- [options]
   --datacenters 3     so many datacenters, with faults of the links between them too
   --servers 3|5       instead of what the seed picks
   --witness           two servers and a witness
-  --upgrade           agents are upgraded from 0.7.0, and go back
+  --upgrade           agents are upgraded from 0.8.0, and go back
   --acl               ACLs are on, and tokens and policies keep changing
   --backup            the servers back up to a faulty storage, and are rebuilt from it
   --alerts            services fail, and the servers send alerts to faulty receivers
@@ -33,7 +33,7 @@ const USAGE = `npm run sim -- [options]
   --forming           servers with mixed values of bootstrap_expect form the cluster under faults
   --small-clusters    each fault of each member of each small cluster; takes --only REGEX, --seed and --trace
   --failover          applications with several addresses increment, take and lock with the real client
-  --old-agent         like --failover, and one agent runs 0.7.0
+  --old-agent         like --failover, and one agent runs 0.8.0
   --short-locks       like --failover, with locks, leaders and semaphores that have takeoverMs
   --expiring          clients use expiring keys, counters and one-time codes
   --slow-links        large values, lists and snapshots cross thin and far links

@@ -1,14 +1,13 @@
 // A simulated human operator, who uses the public API. It replaces servers that lost their disk with empty ones under
 // new ids, and removes retired servers. It also vetoes faults that exceed what Raft can survive.
 import { isVoter } from "../../src/raft/configuration.ts";
-import { RELEASED_FORMAT } from "./releases.ts";
+import { HELD_FORMAT } from "./releases.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { pick } from "./streams.ts";
 import type { World } from "./world.ts";
 
 const LOOK_MS = 500;
 const WAIT_MS_MAX = 5000;
-const UPGRADE_MS = 100;
 
 export class Operator {
   readonly #world: World;
@@ -75,21 +74,15 @@ export class Operator {
     this.#world.trace(`the operator retires ${agent.name}`);
   }
 
-  /**
-   * Upgrades servers that were outside the group when its format version rose. As the leader's log says, they cannot
-   * rejoin otherwise.
-   */
+  /** A server that was outside the group when its format version rose may still have the hold, which comes too late. */
   #upgrade(): void {
     const world = this.#world;
-    if (world.scenario.upgradeTo === undefined || world.formatVersion <= RELEASED_FORMAT) return;
+    if (world.scenario.upgradeFrom !== HELD_FORMAT || world.formatVersion <= HELD_FORMAT) return;
     if (!world.fired.has("format-rise")) world.fire("format-rise");
     for (const agent of world.servers) {
-      if (!agent.isReleased) continue;
-      if (isVoter(world.group, agent.id))
-        world.fail("the format rises only when every voter supports it", `${agent.name} runs 0.7.0`);
-      world.trace(`the operator upgrades ${agent.name}`);
-      agent.isReleased = false;
-      world.crash(agent, UPGRADE_MS);
+      if (agent.isHeld && isVoter(world.group, agent.id))
+        world.fail("the format rises only when no voter holds it", `${agent.name} has max_format_version`);
+      agent.isHeld = false;
     }
   }
 

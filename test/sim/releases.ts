@@ -1,11 +1,11 @@
-// The two versions in a simulated upgrade: 0.7.0 and the current code. The released module has its own
+// The two versions in a simulated upgrade: 0.8.0 and the current code. The released module has its own
 // classes, so its platform must throw that module's error class.
 import { createAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { loadRelease, type Release } from "../system/upgrades/released.ts";
 
-/** The highest format version of 0.7.0. */
-export const RELEASED_FORMAT = 5;
+/** The format version at which 0.8.0 can hold a group. */
+export const HELD_FORMAT = 5;
 
 let released: Release | null = null;
 

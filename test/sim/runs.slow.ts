@@ -28,7 +28,7 @@ test("simulator: writes resume soon after a call with entries for the witness is
   await passes(makeScenario(4135749812, faultKinds, { witness: true }));
 });
 
-test("simulator: a seed with agents that upgrade from 0.7.0 passes all checks", async () => {
+test("simulator: a seed with agents that upgrade from 0.8.0 passes all checks", async () => {
   await passes(makeScenario(1, faultKinds, { upgrade: true, chaosMs: 2 * CHAOS_MS }));
 });
 

@@ -7,7 +7,7 @@ import { type AlertTimes, makeAlertTimes } from "./alerts/receivers.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
 import { FORMING_SERVERS, isFormingFault, makeExpects } from "./forming/mixes.ts";
 import { makeSlowLinks, type SlowLinks, slowSettings } from "./slow-links/plan.ts";
-import { RELEASED_FORMAT } from "./releases.ts";
+import { HELD_FORMAT } from "./releases.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
@@ -62,8 +62,8 @@ export interface Scenario {
   witness?: true;
   /** Further servers per datacenter, which start as read replicas. */
   readReplicas?: number;
-  /** Agents start on 0.7.0, and are upgraded. This is their `max_format_version`. */
-  upgradeTo?: number;
+  /** Agents start on 0.8.0 in this format version, and are upgraded. */
+  upgradeFrom?: number;
   /** Absent: ACLs are off. */
   acl?: AclSettings;
   /** `init` and invitations set the machines up, and agents renew their certificates. */
@@ -80,7 +80,7 @@ export interface Scenario {
   failover?: true;
   /** With `failover`: the applications also contend for locks with `takeoverMs`. */
   shortLocks?: true;
-  /** With `failover`: one agent of this kind runs 0.7.0. */
+  /** With `failover`: one agent of this kind runs 0.8.0. */
   oldAgent?: "client" | "server";
   /** Each server's `bootstrap_expect`. The servers then start at different times, under faults. */
   expects?: readonly number[];
@@ -108,7 +108,7 @@ export interface ScenarioWishes {
   witness?: true;
   /** There are read replicas. */
   readReplicas?: true;
-  /** Agents are upgraded from 0.7.0. */
+  /** Agents are upgraded from 0.8.0. */
   upgrade?: true;
   /** ACLs are on. */
   acl?: true;
@@ -124,7 +124,7 @@ export interface ScenarioWishes {
   failover?: true;
   /** With `failover`: the applications also contend for locks with `takeoverMs`. */
   shortLocks?: true;
-  /** With `failover`: one agent runs 0.7.0. */
+  /** With `failover`: one agent runs 0.8.0. */
   oldAgent?: true;
   /** Servers with mixed values of `bootstrap_expect` form the cluster under faults. */
   forming?: true;
@@ -292,7 +292,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(federation === null ? {} : { datacenters }),
     ...(wishes.witness === true ? { witness: true } : {}),
     ...(wishes.upgrade === true
-      ? { upgradeTo: pick(streams.of("upgrade"), [RELEASED_FORMAT, FORMAT_VERSIONS.max]) }
+      ? { upgradeFrom: pick(streams.of("upgrade"), [FORMAT_VERSIONS.max, HELD_FORMAT]) }
       : {}),
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),

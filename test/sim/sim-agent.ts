@@ -98,6 +98,8 @@ export class SimAgent implements SeamNode {
   retired = false;
   /** Runs the released version from its next start. */
   isReleased = false;
+  /** As that version, it holds the format version from its next start. */
+  isHeld = false;
   /** Has `read_replica` from its next start. */
   isReadReplica = false;
   /** It is leaving gracefully. */

@@ -15,7 +15,7 @@ import { Operator } from "./operator.ts";
 import type { Scenario } from "./scenario.ts";
 import { RemoteEntryPoint } from "./remote-entry-point.ts";
 import { SecureSite } from "./setup/site.ts";
-import { RELEASED_FORMAT } from "./releases.ts";
+import { HELD_FORMAT } from "./releases.ts";
 import { SimAgent, WAN_PORT } from "./sim-agent.ts";
 import { Streams } from "./streams.ts";
 import { Trace } from "./trace.ts";
@@ -268,14 +268,14 @@ export class World implements Sim {
   }
 
   /**
-   * True if the agent can run 0.7.0. The format version cannot pass that release's while another voter still runs it.
+   * Chooses the version of a server's next start. The released one gets the hold only while another voter has it, since
+   * the format version may otherwise be about to rise.
    */
-  mayGoBack(agent: SimAgent): boolean {
-    if (this.scenario.upgradeTo === RELEASED_FORMAT) return true;
-    if (agent.isReadReplica || this.formatVersion > RELEASED_FORMAT) return false;
-    return this.servers.some(
-      (other) => other !== agent && other.isReleased && !other.retired && isVoter(this.group, other.id),
-    );
+  install(agent: SimAgent, isReleased: boolean): void {
+    const holds = (other: SimAgent): boolean =>
+      other !== agent && other.isHeld && !other.retired && isVoter(this.group, other.id);
+    agent.isReleased = isReleased;
+    agent.isHeld = isReleased && !agent.isReadReplica && this.servers.some(holds);
   }
 
   agentOf(id: string): SimAgent | undefined {
@@ -293,7 +293,7 @@ export class World implements Sim {
   }
 
   admit(agent: SimAgent): SimAgent {
-    if (this.scenario.upgradeTo !== undefined) agent.isReleased = this.mayGoBack(agent);
+    if (this.scenario.upgradeFrom !== undefined) this.install(agent, true);
     this.nodes.push(agent);
     for (const each of this.datacenters) each.#entryPoints = null;
     return agent;
@@ -355,7 +355,8 @@ export class World implements Sim {
     for (let i = 0; i < this.scenario.servers; i += 1) {
       const firstServer = this.add("server");
       firstServer.isReleased =
-        this.scenario.upgradeTo !== undefined || (i === 0 && this.scenario.oldAgent === "server");
+        this.scenario.upgradeFrom !== undefined || (i === 0 && this.scenario.oldAgent === "server");
+      firstServer.isHeld = this.scenario.upgradeFrom === HELD_FORMAT;
       this.#firstServers.add(firstServer);
     }
     if (this.scenario.witness === true) this.witness = this.make("witness");
@@ -366,8 +367,7 @@ export class World implements Sim {
     if (this.#firstServers.size === 0) this.populate();
     const { joining } = this.scenario.settings;
     const servers = this.nodes.map(({ id, address }) => ({ id, address, voter: true }));
-    const isMixed = this.nodes.some(({ isReleased }) => isReleased);
-    const group = makeConfiguration(servers, isMixed ? undefined : servers[0]?.id);
+    const group = makeConfiguration(servers, this.nodes.some(({ isHeld }) => isHeld) ? undefined : servers[0]?.id);
     const start = (node: SimAgent, given: Configuration | null): void =>
       this.setup === null ? node.start(given) : this.start(node);
     // With mixed values, forming/suite.ts starts them.
@@ -448,7 +448,7 @@ export class World implements Sim {
       },
       autopilot: { ...this.#base.autopilot, serverStabilizationTimeMs: STABILIZATION_MS },
       readReplica: agent.isReadReplica,
-      maxFormatVersion: this.scenario.upgradeTo ?? 0,
+      maxFormatVersion: agent.isHeld ? HELD_FORMAT : 0,
       bootstrapExpect:
         this.scenario.expects?.[[...this.#firstServers].indexOf(agent)] ??
         (settings.joining && (this.#firstServers.has(agent) || agent.isReadReplica) ? servers : 0),

@@ -189,7 +189,7 @@ test("all state tables survive a restore onto storage and a restart, and STATE_T
   assert.deepEqual(storage.dump(), []);
 });
 
-test("at format 1, the store's rows, snapshot and metadata are byte-identical to version 0.7.0", async () => {
+test("at format 1, the store's rows, snapshot and metadata are byte-identical to version 0.8.0", async () => {
   const versions = [{ StateStore, encode, decode }, await loadRelease()];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };

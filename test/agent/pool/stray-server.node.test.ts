@@ -203,7 +203,7 @@ for (const [title, options, keepsId] of [
   ["one server with a fixed node ID", { servers: 1 }, true],
   ["three servers", { expect: 3 }, false],
   ["three servers with fixed node IDs", { expect: 3 }, true],
-  ["three servers of 0.7.0", { makeServer: released }, false],
+  ["three servers of 0.8.0", { makeServer: released }, false],
 ] as const)
   test(`a running client agent follows a rebuild of ${title}, which gives a new cluster ID`, async (t) => {
     const { cluster, client } = await tutorial(t, options);

@@ -9,7 +9,7 @@ import { releasedMaker } from "../../system/upgrades/released.ts";
 
 const released = await releasedMaker();
 
-/** @param mix each server's value, with "old" for version 0.7.0 or "replica" before it. None is started. */
+/** @param mix each server's value, with "old" for version 0.8.0 or "replica" before it. None is started. */
 function machines(t: TestContext, mix: string): Cluster {
   const words = mix.split(" ");
   const wordOf = (node: Node): string => words[node.cluster.nodes.indexOf(node)]!;

@@ -125,7 +125,7 @@ for (const [what, fault] of Object.entries(FAULTS))
       await cluster.until(() => passingAt().length === 0, "the instance is gone", 2000);
     });
 
-test("with servers of 0.7.0, a registration moves, and a lock outlives the node", async (t) => {
+test("with servers of 0.8.0, a registration moves, and a lock outlives the node", async (t) => {
   const world = await start(t, false, { makerOf: () => released });
   const { cluster, others, app, passingAt } = world;
   const lock = await cluster.run(app().lock("lock"));

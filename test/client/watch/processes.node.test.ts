@@ -1,4 +1,4 @@
-// What keeps a real process alive, on each runtime, and watches at an agent of 0.7.0.
+// What keeps a real process alive, on each runtime, and watches at an agent of 0.8.0.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -151,7 +151,7 @@ describe("a process with watches", () => {
   }
 });
 
-test(`a client follows 250 keys at an agent of 0.7.0, which allows 200 connections`, async (t) => {
+test(`a client follows 250 keys at an agent of 0.8.0, which allows 200 connections`, async (t) => {
   const agent = await startAgent({ tool: releasedTool() });
   t.after(() => agent.stop());
   await using client = createClient({ address: agent.base });

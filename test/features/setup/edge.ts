@@ -35,6 +35,10 @@ export async function startEdge(
       code = await bundle(HARNESS);
       await edge.deploy();
     },
+    async downgrade() {
+      code = released!;
+      await edge.deploy();
+    },
     until: async (what: string, holds: () => unknown) =>
       void (await eventually(`the Worker: ${what}`, async () => Boolean(await holds()))),
     async api(method: string, path: string, token: string, body?: object): Promise<Answer> {
@@ -58,6 +62,8 @@ export interface Edge {
   readonly secret: string;
   /** Replaces a released version with this one. */
   upgrade(): Promise<void>;
+  /** Deploys the released code again. */
+  downgrade(): Promise<void>;
   deploy(changed?: Record<string, string>, removed?: string): Promise<void>;
   until(what: string, holds: () => unknown): Promise<void>;
   api(method: string, path: string, token: string, body?: object): Promise<Answer>;

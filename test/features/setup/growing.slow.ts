@@ -101,7 +101,7 @@ for (const [runtime, isOld] of [
   ["node", true],
   ["deno", false],
 ] as const)
-  test(`a killed server${isOld ? " of 0.7.0" : ""} is adopted on ${runtime}`, async (t) => {
+  test(`a killed server${isOld ? " of 0.8.0" : ""} is adopted on ${runtime}`, async (t) => {
     const s1 = await Machine.create(t, "s1", runtime);
     const service = 'service { name = "db" }';
     const role = isOld ? ["-server", "-bootstrap-expect=1", `-encrypt=${btoa("sixteen byte key")}`] : ["-dev"];

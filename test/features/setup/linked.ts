@@ -15,7 +15,7 @@ interface Start {
   isOld?: boolean;
 }
 
-/** Runs `init` on a new machine, and starts its agent. `isOld` uses 0.7.0. */
+/** Runs `init` on a new machine, and starts its agent. `isOld` uses 0.8.0. */
 export async function started(t: TestContext, name: string, { flags = [], invitation, settings, isOld }: Start = {}) {
   const machine = await Machine.create(t, name);
   if (isOld) machine.command = [...runtimeCommand("node"), releasedTool()];

@@ -185,7 +185,7 @@ test("`doctor` suggests a working fix for an agent on an older release", async (
   const client = { role: "client", node: "c1", args: [`-retry-join=127.0.0.1:${server.ports["serf-lan"]}`] } as const;
   const old = await startAgentProcess([...runtimeCommand("bun"), releasedTool()], client);
   t.after(() => old.stop());
-  const { commands } = await doctor.finds(/versions: The agents run different versions: 0\.7\.0\S* \(c1\), /);
+  const { commands } = await doctor.finds(/versions: The agents run different versions: 0\.8\.0\S* \(c1\), /);
   // This stands for the package's upgrade and the restart, which keep the data directory and the ports.
   assert.deepEqual(commands, ["systemctl restart proconsul"]);
   process.kill(old.pid!, "SIGKILL");

@@ -131,7 +131,7 @@ async function upgradeUnderWrites({ admin, dc1, dc2, ask, whole }: Awaited<Retur
 }
 
 for (const isUpgraded of [false, true])
-  test(`two secured datacenters${isUpgraded ? " that 0.7.0 made" : ""}`, async (t) => {
+  test(`two secured datacenters${isUpgraded ? " that 0.8.0 made" : ""}`, async (t) => {
     const pair = await startPair(t, isUpgraded ? [...runtimeCommand("node"), releasedTool()] : null);
     const { admin, ask, letLead, formatVersionOf, replicates } = pair;
     const [a1, a2, a3, a4] = pair.dc1 as [Machine, Machine, Machine, Machine];

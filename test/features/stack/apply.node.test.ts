@@ -110,7 +110,7 @@ test("a URL that another agent checks is not taken for deleted", async (t) => {
   const api = await datacenter(t);
   const place = { path: "services/pay.hcl", line: 1 };
   const url: WantedRecord = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "http://127.0.0.1:1" }, place };
-  // As the agents of 0.7.0 do, this one keeps every URL.
+  // As those of Consul do, this agent keeps every URL.
   const toOld = (request: ClientRequest) =>
     api.send({ ...request, query: { ...request.query, "prefer-servers": undefined } });
   await applied(Object.assign(new Transport(), { send: toOld }), stackOf([url, key("a", "1")]));

@@ -38,7 +38,7 @@ test("random stacks go over each other in Consul", { skip: version === null && "
   await assertProperties(await whenReady(new Transport({ address: consul.base, token })), SEEDS, isOld);
 });
 
-test("random stacks go over each other in 0.7.0", async (t) => {
+test("random stacks go over each other in 0.8.0", async (t) => {
   const command = [...runtimeCommand("node"), releasedTool()];
   const old = await startAgentProcess(command, { config: { acl: acl("initial_management") }, token });
   t.after(() => old.stop());

@@ -108,9 +108,11 @@ test("a strict TTL has limits of its own, and a plain one keeps Consul's minimum
   assert.match((await put("session/create", { ...STRICT, StrictTTL: false })).text, /Invalid Session TTL/);
 });
 
-async function assertRefused(node: Node, message: RegExp): Promise<void> {
-  const client = createClient({ fetch: (url, init) => node.running!.fetch(new Request(url, init), "127.0.0.1") });
-  // The second is above Consul's minimum, so 0.7.0 makes an ordinary session.
+async function assertRefused(node: Node, message: RegExp, pass = async (request: Request) => request): Promise<void> {
+  const client = createClient({
+    fetch: async (url, init) => node.running!.fetch(await pass(new Request(url, init)), "127.0.0.1"),
+  });
+  // The second is above Consul's minimum, so Consul makes an ordinary session.
   for (const takeoverMs of [5000, 30_000]) {
     await assert.rejects(node.cluster.run(client.lock("k", { takeoverMs })), message);
     await node.cluster.advance(500);
@@ -119,25 +121,31 @@ async function assertRefused(node: Node, message: RegExp): Promise<void> {
   await node.cluster.untilEqual();
 }
 
-test("takeoverMs throws at format 5, and beside a server of 0.7.0, whoever leads", async (t) => {
-  const cluster = await Cluster.start(3, { makerOf: ({ name }) => (name === "s1" ? released : createAgent) });
+test("takeoverMs throws at format 5, at which a server of 0.8.0 holds the group, whoever leads", async (t) => {
+  const cluster = await Cluster.start(3, {
+    makerOf: ({ name }) => (name === "s1" ? released : createAgent),
+    configOf: ({ name }) => ({ maxFormatVersion: name === "s1" ? 5 : 0 }),
+  });
   t.after(() => cluster.stop());
   await cluster.advance(8000);
   const [old, own] = cluster.nodes as [Node, Node];
   for (const next of [own, old]) {
     if (cluster.leader !== next) await send(next, "POST", `operator/raft/transfer-leader?id=${next.id}`);
     await cluster.untilLeader([next]);
-    await assertRefused(own, next === own ? /StrictTTL needs format version 6/ : /takeoverMs needs Proconsul 0.8/);
+    await assertRefused(own, /StrictTTL needs format version 6/);
   }
 });
 
-test("takeoverMs throws at a client agent of 0.7.0", async (t) => {
-  const cluster = await Cluster.start(1, { makerOf: ({ kind }) => (kind === "client" ? released : createAgent) });
+test("takeoverMs throws at an agent that ignores the field, as Consul does", async (t) => {
+  const cluster = await Cluster.start(1);
   t.after(() => cluster.stop());
-  const agent = await cluster.join("client");
-  await cluster.advance(8000);
-  assert.equal(cluster.leader!.server.state.formatVersion, 6);
-  await assertRefused(agent, /takeoverMs needs Proconsul 0.8/);
+  await assertRefused(await cluster.untilLeader(), /takeoverMs needs Proconsul/, async (request) => {
+    if (!request.url.includes("/session/create")) return request;
+    return new Request(request, {
+      method: "PUT",
+      body: JSON.stringify({ ...(await request.json()), StrictTTL: undefined }),
+    });
+  });
 });
 
 test("a Worker's cold start gives a strict session its whole time, and later ones do not put its end off", async () => {

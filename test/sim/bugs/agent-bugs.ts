@@ -7,14 +7,15 @@ const edit = (file: string, find: string, replace: string): Edit => ({ file: `sr
 export const AGENT_BUGS: readonly Bug[] = [
   {
     name: "format-rises-without-asking",
-    what: "the servers' format version rises although one runs an older version",
+    what: "the servers' format version rises although one holds it",
     upgrade: true,
     edits: [
       edit(
         "agent/serving/group-format.ts",
         'unheld < CLUSTER_ID_FORMAT ? "version" : "setting"',
-        'unheld < CLUSTER_ID_FORMAT ? null : "setting"',
+        'unheld < CLUSTER_ID_FORMAT ? "version" : null',
       ),
+      edit("agent/serving/group-format.ts", "HOLD_TAG in tags", "false"),
     ],
   },
   {

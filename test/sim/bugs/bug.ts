@@ -29,7 +29,7 @@ export interface Bug {
   readonly apps?: true;
   /** It shows only in applications with several addresses. */
   readonly failover?: true;
-  /** With `failover`: it shows only beside an agent of 0.7.0. */
+  /** With `failover`: it shows only beside an agent of 0.8.0. */
   readonly oldAgent?: true;
   /** With `failover`: it shows only in locks with `takeoverMs`. */
   readonly shortLocks?: true;

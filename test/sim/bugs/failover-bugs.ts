@@ -26,7 +26,7 @@ export const FAILOVER_BUGS: readonly Bug[] = [
   ),
   {
     name: "old-agent-drops-key",
-    what: "the key goes with the plain path, where 0.7.0 ignores it",
+    what: "the key goes with the plain path, where 0.8.0 ignores it",
     failover: true,
     oldAgent: true,
     edits: [

@@ -1,4 +1,4 @@
-// Clients with several addresses under random faults, also beside the real 0.7.0.
+// Clients with several addresses under random faults, also beside the real 0.8.0.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";
@@ -14,7 +14,7 @@ for (let seed = 1; seed <= 8; seed++)
   });
 
 for (const oldAgent of ["client", "server"] as const)
-  test(`simulator: with a ${oldAgent} agent of 0.7.0 among the addresses, each call writes at most once`, async () => {
+  test(`simulator: with a ${oldAgent} agent of 0.8.0 among the addresses, each call writes at most once`, async () => {
     const events = new Set<string>();
     for (let seed = 1; seed <= 3; seed++) {
       const { fired } = await passes({ ...makeScenario(seed, faultKinds, WISHES), oldAgent });

@@ -183,13 +183,13 @@ export const processFaults: readonly FaultKind[] = [
         snapshotThreshold: pick(random, [30, 100, 500]),
         trailingLogs: pick(random, [3, 30, 300]),
       };
-      const isBack = world.scenario.upgradeTo !== undefined && chance(random, 0.3);
+      const isBack = world.scenario.upgradeFrom !== undefined && chance(random, 0.3);
       const replace = (agent: SimAgent): void => {
-        agent.isReleased = isBack && world.mayGoBack(agent);
+        world.install(agent, isBack);
         world.crash(agent, null);
       };
       rolling("upgrade", world, random, replace, forMs);
-      if (world.scenario.upgradeTo === undefined) return null;
+      if (world.scenario.upgradeFrom === undefined) return null;
       for (const agent of world.nodes) {
         if (agent.kind !== "client") continue;
         agent.isReleased = isBack;

@@ -173,7 +173,7 @@ test("a lone owner gets all keys but a sixteenth, and others go on beside it", (
   assert.deepEqual([store.keptKeys.Keys, store.keptKeys.Largest.Keys], [0, 0]);
 });
 
-test("in format 5, results, sweeps and snapshots are those of 0.7.0", async () => {
+test("in format 5, results, sweeps and snapshots are those of 0.8.0", async () => {
   const released = await loadRelease();
   for (let seed = 1; seed <= 10; seed++) {
     const pick = random(seed);

@@ -11,7 +11,7 @@ import { GroupProcesses, LOOPBACK, ServerProcess } from "./group.ts";
 
 const WAIT_MS = 90_000;
 
-test("read replicas join a voter of 0.7.0, and serve a client agent's reads after its upgrade", async (t) => {
+test("read replicas join a voter of 0.8.0, and serve a client agent's reads after its upgrade", async (t) => {
   const words = ["-hcl", 'autopilot { server_stabilization_time = "1ms" }'];
   const group = await GroupProcesses.start(["node"], { tool: releasedTool(), words });
   const voter = group.servers[0]!;

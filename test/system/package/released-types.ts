@@ -18,13 +18,6 @@ import { looseProgram, strictProgram } from "./typed-programs.ts";
 /** A program only passes these from one of our functions to another. */
 const OPAQUE = /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|DescriptorBudget) .*\{$/gm;
 
-/** Internal names of 0.7.0 that its public types lead to. The manual has none of them. */
-const RENAMED = new Map([
-  ["asker", "token"],
-  ["upkeep", "background"],
-  ["nameWrite", "nextWriteId"],
-]);
-
 /** Classes with private fields are compared by name, and every version has its own. */
 function write(folder: string, declarations: Declarations): void {
   for (const [path, text] of Object.entries(declarations)) {
@@ -34,11 +27,6 @@ function write(folder: string, declarations: Declarations): void {
       .replaceAll(OPAQUE, "type $1 = any;\ndeclare class Hidden$1 {")
       // Every format version adds log commands, and programs only pass them on.
       .replace(/^type Command =/m, "type Command = any;\ntype HiddenCommand =")
-      // The changelog gives a step for these two: a program's own client has every member, and an error has one
-      // subcode.
-      .replace(/^type Added</m, "type Added<T> = T;\ntype HiddenAdded<")
-      .replace(/readonly subcode\?: .*;/, "readonly subcode?: string | undefined;")
-      .replaceAll(/\w+/g, (word) => RENAMED.get(word) ?? word)
       // A later version may report new words here.
       .replaceAll(/^type Error(?:Code|Subcode) =|\bReplicationType:/gm, "$& string |");
     writeFileSync(join(folder, path), comparable);
@@ -60,14 +48,13 @@ const programFor = (version: string, path: string, text: string): string => {
 import type * as Current from "./${folder}/${entry}";
 export type { ${exportedNames(text).join(", ")} } from "./current/${entry}";
 declare const current: typeof Current;
-// The bundler declared this type as a class, but it was never exported as a value.
-export const released: Omit<typeof Released, "Discovery"> = current;
+export const released: typeof Released = current;
 `;
 };
 
 /** Declares the test. @param built the installed package, once the tests run */
 export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void {
-  test("the package's types are compatible with those of 0.7.0, and definitions catch mistakes", async () => {
+  test("the package's types are compatible with those of 0.8.0, and definitions catch mistakes", async () => {
     const folder = join(built().dir, "released-types");
     const current = declarationsIn(join(built().dir, "node_modules/proconsul/dist"));
     write(join(folder, "current"), current);
@@ -86,7 +73,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
     });
     assert.equal(files.length, 15);
     const programs = {
-      "loose-released.ts": looseProgram("./0.7.0"),
+      "loose-released.ts": looseProgram("./0.8.0"),
       "loose-current.ts": looseProgram("./current"),
       "strict.ts": strictProgram("./current"),
     };

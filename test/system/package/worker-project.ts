@@ -114,7 +114,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       await run("tsc -p .", dir);
     });
 
-    test(`a \`new worker\` project opens the data of a 0.7.0 Worker deployed from a clone`, async (t) => {
+    test(`a \`new worker\` project opens the data of a 0.8.0 Worker deployed from a clone`, async (t) => {
       const dir = join(folder.path, "moved");
       // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".
       await proconsul(`new worker moved -all-objects -name worker`);

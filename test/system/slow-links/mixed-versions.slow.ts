@@ -1,4 +1,4 @@
-// Agents of 0.7.0 beside those of this version, on a moderate link. No request may fail, and no election may happen.
+// Agents of 0.8.0 beside those of this version, on a moderate link. No request may fail, and no election may happen.
 import { before, describe, test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
 import { releasedTool } from "../upgrades/released.ts";
@@ -19,7 +19,7 @@ const CASES = [
   ["a new datacenter with an old one, secured", SECURED, twoDatacenters, "new", "old"],
 ] as const;
 
-describe("large values, long lists and snapshots pass between 0.7.0 and this version", () => {
+describe("large values, long lists and snapshots pass between 0.8.0 and this version", () => {
   const options = { skip: skipWithoutLinks(), timeout: HUNG_MS };
   before(() => void releasedTool());
 

@@ -1,4 +1,4 @@
-// Events, snapshots, keys and the list of datacenters cross every kind of link between this version and 0.7.0.
+// Events, snapshots, keys and the list of datacenters cross every kind of link between this version and 0.8.0.
 // Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -69,8 +69,7 @@ for (const [title, own, other] of [
       await until(agent, "/v1/status/leader", /^"127/);
       return [agent, wan] as const;
     };
-    // Without the hold, a server of 0.7.0 could not join.
-    const [leader, wan] = await start("leader", own, "-server -bootstrap -hcl=max_format_version=5");
+    const [leader, wan] = await start("leader", own, "-server -bootstrap");
     const [far] = await start("far", other, `-server -bootstrap -datacenter=dc2 -retry-join-wan=127.0.0.1:${wan}`);
     const [client] = await start("client", other, `-retry-join=${leader.serfAddress}`);
     await tryActions(client, "dc1", leader);

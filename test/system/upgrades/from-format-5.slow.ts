@@ -1,7 +1,7 @@
-// The newest format of 0.7.0. The read replica is upgraded last.
-// Runner: 1 core
+// The read replica is upgraded last, so it holds the format alone.
+// Runner: 1 core, every change
 import { test } from "node:test";
 import { upgradeWholeDatacenter } from "./whole-datacenter.ts";
 
-test("a datacenter of 0.7.0 in format 5 is upgraded under writes, and then rises by itself", (t) =>
-  upgradeWholeDatacenter(t, 5, ["s1", "witness", "s2", "replica"]));
+test("a datacenter of 0.8.0 that is held at format 5 is upgraded under writes, rises, and goes back", (t) =>
+  upgradeWholeDatacenter(t, { by: "init", isHeld: true }, ["s1", "witness", "s2", "replica"]));

@@ -1,4 +1,4 @@
-// A rolling upgrade from 0.7.0 and back, in a datacenter from `init` that holds its format version.
+// A rolling upgrade from 0.8.0 and back, in a datacenter from `init`.
 // Runner: 1 core, every change
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -15,12 +15,11 @@ import { releasedTool } from "./released.ts";
 const CURRENT = [...runtimeCommand("node"), toolFile()];
 const PAUSE_MS = 20;
 
-test("servers of 0.7.0 keep writes, invitations and alerts through an upgrade and a downgrade", async (t) => {
+test("servers of 0.8.0 keep writes, invitations and alerts through an upgrade and a downgrade", async (t) => {
   const earlier = [...runtimeCommand("node"), releasedTool()];
   const hook = await WebhookReceiver.start(t);
   const settings = {
     ports: { grpc_tls: -1 },
-    max_format_version: 5,
     alerts: { after: "0s", clear_after: "0s", receivers: [hook.settings({ services: ["web"] })] },
     autopilot: { server_stabilization_time: "1s" },
     // So that a server starts from both a snapshot and a log.
@@ -56,7 +55,7 @@ test("servers of 0.7.0 keep writes, invitations and alerts through an upgrade an
   await whole(first);
   const invitations = await read(first, "operator/invitations");
   assert.ok(invitations.length > 0);
-  assert.equal((await read(first, "agent/self")).Stats.consul.level, "4");
+  assert.equal((await read(first, "agent/self")).Stats.consul.level, "6");
 
   const acknowledged: string[][] = [[], [], []];
   const writing = new AbortController();
@@ -90,7 +89,7 @@ test("servers of 0.7.0 keep writes, invitations and alerts through an upgrade an
   for (const server of servers.slice(0, 2)) {
     const { out } = await server.run(["doctor", "-format=json", `-token=${token}`]);
     const versions = /different versions: ([\d.]+)[^(]* \(s[23][^)]+s[23]\), ([^+\s]+)\S* \(s1\)/.exec(out);
-    assert.deepEqual(versions?.slice(1), ["0.7.0", VERSION], out);
+    assert.deepEqual(versions?.slice(1), ["0.8.0", VERSION], out);
   }
   for (const server of servers.slice(1)) await replace(server, CURRENT);
 

@@ -1,4 +1,4 @@
-// An invited Worker and its machines leave 0.7.0 in either order.
+// An invited Worker and its machines leave 0.8.0 in either order.
 // Runner: every change
 import { test } from "node:test";
 import { startEdge } from "../../features/setup/edge.ts";

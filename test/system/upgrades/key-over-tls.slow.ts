@@ -1,4 +1,4 @@
-// Agents with a gossip key and mutual TLS beside a server of 0.7.0.
+// Agents with a gossip key and mutual TLS beside a server of 0.8.0.
 // Runner: 1 core
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -8,7 +8,7 @@ import { temporaryDir } from "../../support/eventually.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import { releasedTool } from "./released.ts";
 
-test("servers with a key and TLS work beside one of 0.7.0, and nobody logs a refusal", async (t) => {
+test("servers with a key and TLS work beside one of 0.8.0, and nobody logs a refusal", async (t) => {
   const { path: dir, remove } = temporaryDir();
   const old = await ConfiguredAgent.create(dir, "old", "node");
   old.tool = releasedTool();

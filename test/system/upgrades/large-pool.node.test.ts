@@ -1,4 +1,4 @@
-// Agents of 0.7.0 stay in a pool that is large enough for digests.
+// Agents of 0.8.0 stay in a pool that is large enough for digests.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openAnswer, openRequest, requestHead } from "../../../src/agent/pool/datacenter-label.ts";
@@ -13,7 +13,7 @@ import { releasedMaker } from "./released.ts";
 
 const SCOPE = { kind: "lan", datacenter: "dc1" } as const;
 
-test("in a large gossip pool, agents of this version and of 0.7.0 sync digests with each other", async () => {
+test("in a large gossip pool, agents of this version and of 0.8.0 sync digests with each other", async () => {
   const released = await releasedMaker();
   const isOld = (name: string): boolean => name === "c3" || name === "c4";
   const cluster = await Cluster.start(1, { makerOf: ({ name }) => (isOld(name) ? released : createAgent) });
@@ -41,7 +41,7 @@ test("in a large gossip pool, agents of this version and of 0.7.0 sync digests w
 
     // Members that have left make the table large, and leave the four agents as each other's only partners.
     const updates = Array.from({ length: 210 }, (_, at): Update[] => [
-      { type: "alive", incarnation: 1, member: { ...recordOf(`gone-${at}`), tags: { dc: "dc1", levels: "1-5" } } },
+      { type: "alive", incarnation: 1, member: { ...recordOf(`gone-${at}`), tags: { dc: "dc1", levels: "1-6" } } },
       { type: "dead", name: `gone-${at}`, incarnation: 1, from: `gone-${at}` },
     ]).flat();
     const news = concat([requestHead(SCOPE), encodeRequest({ type: "rumours", from: "s1", updates })]);

@@ -1,4 +1,4 @@
-// The backups of 0.7.0 in the hands of this version.
+// The backups of 0.8.0 in the hands of this version.
 // Runner: every change
 import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { temporaryDir } from "../../support/eventually.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
 import { releasedTool } from "./released.ts";
 
-test("an archive and a snapshot that 0.7.0 wrote rebuild its datacenter after the upgrade", async (t) => {
+test("an archive and a snapshot that 0.8.0 wrote rebuild its datacenter after the upgrade", async (t) => {
   const old = await Machine.create(t, "s1");
   const shared = temporaryDir();
   const at = (name: string): string => join(shared.path, name);

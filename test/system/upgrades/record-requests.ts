@@ -1,6 +1,6 @@
 // Records the requests that a released version accepts, for requests.node.test.ts. Run it before a release:
 //
-//   unshare -rn sh -c 'ip link set lo up && node test/system/upgrades/record-requests.ts 0.7.0 "node <its checkout>/agent.ts"'
+//   unshare -rn sh -c 'ip link set lo up && node test/system/upgrades/record-requests.ts 0.9.0 "node <its checkout>/agent.ts"'
 //
 // It tries odd values for every parameter and field of the OpenAPI document. Some become the addresses of health checks,
 // which is why it needs a network of its own.

@@ -1,6 +1,6 @@
 // Records the type declarations of a released version, for test/system/package/released-types.ts. Run it before a release:
 //
-//   npm run build && node test/system/upgrades/record-types.ts 0.7.0 dist
+//   npm run build && node test/system/upgrades/record-types.ts 0.9.0 dist
 import { writeFileSync } from "node:fs";
 import { brotliCompressSync } from "node:zlib";
 import { declarationsIn, typesFile } from "./recorded-types.ts";

@@ -5,7 +5,7 @@ import { brotliDecompressSync } from "node:zlib";
 
 export type Declarations = Record<string, string>;
 
-export const TYPED_RELEASES = ["0.7.0"];
+export const TYPED_RELEASES = ["0.8.0"];
 
 /** The bundler's shared files have a hash in their names. */
 export const isEntry = (path: string): boolean => !/-[\w-]{8}\.d\.ts$/.test(path) && path !== "cli.d.ts";

@@ -1,4 +1,4 @@
-// Starts what whole-datacenter.ts upgrades. All of it runs 0.7.0.
+// Starts what whole-datacenter.ts upgrades. All of it runs 0.8.0.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -16,8 +16,12 @@ import { runtimeCommand } from "../conformance/agent-process.ts";
 import { releasedWorker } from "./released-worker.ts";
 import { releasedTool } from "./released.ts";
 
-/** ACLs and invitations raise the format, so format 1 has only TLS and a gossip key, and no Worker of its own. */
-export type Format = 1 | 4 | 5;
+/** How it is set up. By hand, it has only TLS and a gossip key, and no Worker of its own. */
+export interface Making {
+  readonly by: "init" | "hand";
+  /** Every server has `max_format_version = 5`. */
+  readonly isHeld: boolean;
+}
 export type Side = Pick<Machine, "api" | "until">;
 export type Estate = Awaited<ReturnType<typeof startEstate>>;
 
@@ -33,13 +37,13 @@ const SERVER = {
 // Each running agent has one.
 process.setMaxListeners(50);
 
-export async function startEstate(t: TestContext, format: Format) {
+export async function startEstate(t: TestContext, { by, isHeld }: Making) {
   const witness = await startEdge(t, { WITNESS_FOR: "dc1" }, releasedWorker());
   const dir = temporaryDir();
   t.after(dir.remove);
   const authority = await testAuthority(dir.path);
   const address = await startHttpsFront(t, authority, witness.port);
-  const edge = format === 1 ? null : await startEdge(t, {}, releasedWorker());
+  const edge = by === "hand" ? null : await startEdge(t, {}, releasedWorker());
   const [s1, s2, replica, c1, c2, b1] = await Promise.all(
     ["s1", "s2", "replica", "c1", "c2", "b1"].map((name) => Machine.create(t, name)),
   );
@@ -53,13 +57,13 @@ export async function startEstate(t: TestContext, format: Format) {
     const settings = {
       ...COMMON,
       ...(isServer && SERVER),
-      ...(isServer && format === 5 && { min_format_version: 5 }),
+      ...(isServer && isHeld && { max_format_version: 5 }),
       ...(isServer && machine !== b1 && { witness: { address, token: witness.secret } }),
     };
     writeFileSync(join(machine.configDir, "more.json"), JSON.stringify(settings));
     machine.start();
   };
-  const token = await (format === 1 ? setUpByHand(authority, machines, start) : setUpByInit(machines, start));
+  const token = await (by === "hand" ? setUpByHand(authority, machines, start) : setUpByInit(machines, start));
 
   /** Repeats a request until it succeeds. */
   const ask = async (side: Side, line: string) => {

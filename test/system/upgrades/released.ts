@@ -10,7 +10,6 @@ import type { decode, encode } from "../../../src/codec/value.ts";
 import type { createAgent, OperationalError } from "../../../src/index.ts";
 import type { StateStore } from "../../../src/state/store.ts";
 import { sharedFolder } from "../../support/shared-folder.ts";
-import { withTodaysNames } from "./released-names.ts";
 
 /** The module's exports. It has its own classes, so `instanceof OperationalError` fails across versions. */
 export interface Release {
@@ -23,8 +22,8 @@ export interface Release {
 
 export type { Version };
 
-/** 0.7.0, the release from which a rolling upgrade must work. */
-export const LAST_RELEASE: Version = "6c248284";
+/** 0.8.0, the release from which a rolling upgrade must work. */
+export const LAST_RELEASE: Version = "5b955595";
 
 /** The path of a release's compressed build. The first call builds it from git, for all test files. */
 export function releasedFile(version: Version, ending: "mjs" | "worker.json"): string {
@@ -58,8 +57,8 @@ export function releasedTool(version: Version = LAST_RELEASE): string {
 }
 
 /** A released version as a module. */
-export async function loadRelease(version: Version = LAST_RELEASE): Promise<Release> {
-  return withTodaysNames(await import(pathToFileURL(join(dirname(releasedTool(version)), "module.mjs")).href));
+export function loadRelease(version: Version = LAST_RELEASE): Promise<Release> {
+  return import(pathToFileURL(join(dirname(releasedTool(version)), "module.mjs")).href);
 }
 
 /** Starts a released version from this version's configuration. The copy has none of this version's classes. */

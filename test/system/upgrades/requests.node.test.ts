@@ -8,21 +8,17 @@ import { HEADERS, recordedRequests, SETTINGS } from "./recorded-requests.ts";
 
 const platform = { host: { hostname: "n1", facts: hostFacts, runtime: runtimeFacts, memory: () => ({}) } };
 
-/** Each has an upgrade step in the changelog. */
-const NOW_REFUSED = new Set(["PUT /v1/kv/web?ttl="]);
-
-test("the requests that 0.7.0 accepted are still accepted", async (t) => {
+test("the requests that 0.8.0 accepted are still accepted", async (t) => {
   const agent = await startTestAgent({ settings: SETTINGS, platform });
   t.after(() => agent.stop());
   // Some requests ask for the history of ten seconds ago.
   await agent.advance(12_000);
-  const requests = recordedRequests("0.7.0");
+  const requests = recordedRequests("0.8.0");
   assert.ok(requests.length > 5000);
   const refused = [];
   for (const [method, path, body] of requests) {
     const { status, text } = await agent.fetch(method, path, body, HEADERS);
-    if (NOW_REFUSED.has(`${method} ${path}`)) assert.equal(status, 400, path);
-    else if (status >= 300) refused.push(`${method} ${path} ${JSON.stringify(body)}: ${status} ${text}`);
+    if (status >= 300) refused.push(`${method} ${path} ${JSON.stringify(body)}: ${status} ${text}`);
   }
   assert.deepEqual(refused.slice(0, 20), []);
 });

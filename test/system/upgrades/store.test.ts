@@ -1,4 +1,4 @@
-// A log replays under the rules of the release that wrote it. Below format 6, this version and 0.7.0 apply alike.
+// A log replays under the rules of the release that wrote it. In each format, this version and 0.8.0 apply alike.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -39,8 +39,8 @@ test("recorded commands give the same results, state and snapshot as in version 
   }
 });
 
-for (const formatVersion of [1, 5])
-  test(`in format ${formatVersion}, random commands give the same results, state and snapshot as in 0.7.0`, async () => {
+for (const formatVersion of [1, 5, 6])
+  test(`in format ${formatVersion}, random commands give the same results, state and snapshot as in 0.8.0`, async () => {
     const released = await loadRelease();
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = new Random(seed);

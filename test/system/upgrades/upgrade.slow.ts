@@ -1,4 +1,4 @@
-// Upgrades a datacenter from 0.7.0 one agent at a time, then downgrades two servers, which `max_format_version` allows.
+// Upgrades a datacenter from 0.8.0 one agent at a time, then downgrades two servers. It starts held at format 5.
 // Clients write to every agent throughout.
 // Runner: every change
 import assert from "node:assert/strict";
@@ -83,7 +83,7 @@ async function startClient(group: GroupProcesses, tool: string): Promise<ServerP
   return client;
 }
 
-test("agents of 0.7.0 are upgraded one by one, and two are downgraded, while clients write", async (t) => {
+test("agents of 0.8.0 are upgraded one by one, and two are downgraded, while clients write", async (t) => {
   const released = releasedTool();
   const words = ["-hcl", "max_format_version = 5"];
   const group = await GroupProcesses.start(["node", "node", "node"], { tool: released, words });

@@ -1,5 +1,5 @@
-// Upgrades all that 0.7.0 can link, one process at a time and under writes: a secured datacenter of two servers, with
-// a witness, a read replica and two client agents, a second datacenter, and an invited Worker.
+// Upgrades all that 0.8.0 can link, one process at a time and under writes: a secured datacenter of two servers, with
+// a witness, a read replica and two client agents, a second datacenter, and an invited Worker. Then all go back.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -9,53 +9,54 @@ import { follows } from "../../features/setup/linked.ts";
 import type { Machine } from "../../features/setup/machines.ts";
 import { pace } from "../../support/eventually.ts";
 import { clusterIdAt } from "../clusters/mixed-agents.ts";
-import { type Estate, type Format, type Side, startEstate } from "./released-estate.ts";
+import { type Estate, type Making, type Side, startEstate } from "./released-estate.ts";
 
-/** What can hold dc1 below the newest format. */
-type Holder = "s1" | "s2" | "replica" | "witness";
+type Member = "s1" | "s2" | "replica" | "witness";
 
 const PAUSE_MS = 100;
 
-/** @param order s1 comes before s2, and the last one holds the format alone. */
-export async function upgradeWholeDatacenter(t: TestContext, format: Format, order: Holder[]): Promise<void> {
-  const estate = await startEstate(t, format);
+/** @param order s1 comes before s2. A hold ends with the upgrade of the last server. */
+export async function upgradeWholeDatacenter(t: TestContext, making: Making, order: Member[]): Promise<void> {
+  const estate = await startEstate(t, making);
+  const format = making.isHeld ? 5 : 6;
   const { s1, s2, replica, c1, c2, b1, witness, edge, ask, token } = estate;
   const servers = [s1, s2, replica];
   const formatAt = async (side: Side): Promise<number> =>
     Number((await ask(side, "GET agent/self")).Stats.consul.level);
   const untilNewest = (side: Side) =>
     side.until("the newest format", async () => (await formatAt(side)) === FORMAT_VERSIONS.max);
-  if (format > 1) await ask(s1, "GET connect/ca/roots");
+  await ask(s1, "GET connect/ca/roots");
   const identity = await identityOf(estate);
   for (const server of servers) await server.until(`format ${format}`, async () => (await formatAt(server)) >= format);
   assert.equal(await formatAt(s1), format);
 
   const writers = new Writers(t, estate);
-  const upgrade = async (machine: Machine): Promise<void> => {
+  const released = s1.command;
+  const upgrade = async (machine: Machine, command: string[] | null = null): Promise<void> => {
     await machine.stop();
     assertCalm(machine);
-    machine.command = null;
+    machine.command = command;
     machine.start();
     await writers.more();
   };
   await writers.more();
   await upgrade(c1);
-  for (const [at, holder] of order.entries()) {
-    if (holder === "witness") await witness.upgrade();
-    else await upgrade(estate[holder]);
+  for (const [at, member] of order.entries()) {
+    if (member === "witness") await witness.upgrade();
+    else await upgrade(estate[member]);
     await estate.untilWhole();
     if (s1.command !== null) continue;
-    // 0.7.0 has led while s1 was down. Now it must follow.
+    // 0.8.0 has led while s1 was down. Now it must follow.
     await letLead(estate, s1);
-    const left = order.slice(at + 1);
-    if (left.length === 0) break;
-    await untilDoctorNames(estate, left);
+    const holders = order.slice(at + 1).filter((each) => making.isHeld && each !== "witness");
+    if (holders.length === 0) continue;
+    await untilDoctorNames(estate, holders);
     await writers.more();
-    for (const server of servers) assert.equal(await formatAt(server), 5, `${server.name}, before ${left.join()}`);
+    for (const server of servers) assert.equal(await formatAt(server), 5, `${server.name}, before ${holders.join()}`);
   }
   for (const server of servers) await untilNewest(server);
   await untilDoctorNames(estate, []);
-  // c2, dc2 and the Worker still run 0.7.0.
+  // c2, dc2 and the Worker still run 0.8.0.
   await writers.more();
   assert.deepEqual(await identityOf(estate), identity);
 
@@ -77,6 +78,15 @@ export async function upgradeWholeDatacenter(t: TestContext, format: Format, ord
   for (const server of [s2, replica]) server.start();
   await writers.more();
   s1.start();
+  await estate.untilWhole();
+
+  for (const machine of [c1, s1, b1]) await upgrade(machine, released);
+  await witness.downgrade();
+  await edge?.downgrade();
+  for (const machine of [replica, s2, c2]) {
+    await estate.untilWhole();
+    await upgrade(machine, released);
+  }
   await estate.untilWhole();
   await writers.stopAndCheck();
   assert.deepEqual(await identityOf(estate), identity);
@@ -105,7 +115,6 @@ async function identityOf({ s1, s2, replica, c1, c2, b1, edge, ask, token }: Est
   assert.equal(new Set(ids.slice(0, 5)).size, 1, "dc1 has one ID");
   const trustDomains: string[] = [];
   for (const server of [s1, b1]) {
-    // Reading the roots would create the CA, which takes 0.7.0 out of format 1.
     const { Targets } = (await ask(server, "GET discovery-chain/web")).Chain;
     trustDomains.push(/[\da-f-]{36}\.consul$/.exec(Object.values<{ SNI: string }>(Targets)[0].SNI)![0]);
   }
@@ -121,7 +130,7 @@ function letLead({ ask, token }: Estate, server: Machine): Promise<void> {
   });
 }
 
-async function untilDoctorNames({ s1, token }: Estate, holders: readonly Holder[]): Promise<void> {
+async function untilDoctorNames({ s1, token }: Estate, holders: readonly Member[]): Promise<void> {
   let out = "";
   const named = async (): Promise<string> => {
     ({ out } = await s1.run(["doctor", "-format=json"], { env: { CONSUL_HTTP_TOKEN: token } }));

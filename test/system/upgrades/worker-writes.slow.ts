@@ -1,4 +1,4 @@
-// Deploys this version over the Worker of 0.7.0, back, and again, while clients write.
+// Deploys this version over the Worker of 0.8.0, back, and again, while clients write.
 // Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -37,9 +37,10 @@ async function stored(worker: LocalWorker): Promise<Record<string, string[]>> {
   };
 }
 
-test("a Worker of 0.7.0 loses no acknowledged write in an upgrade and a rollback", async (t) => {
+test("a Worker of 0.8.0 loses no acknowledged write in an upgrade and a rollback", async (t) => {
   const own = await bundle();
   const released = releasedWorker();
+  // The first upgrade ends this hold.
   const bindings = { CONFIG: "max_format_version = 5" };
   const options = { bindings, dir: mkdtempSync(join(tmpdir(), "proconsul-upgrade-")), port: (await freePorts(1))[0] };
   let worker = await LocalWorker.start({ ...options, code: released });

@@ -1,4 +1,4 @@
-// Runs 0.7.0 and this one together in workerd. Covers upgrading and rolling back a Worker with data, client
+// Runs 0.8.0 and this one together in workerd. Covers upgrading and rolling back a Worker with data, client
 // agents of one version in the other's datacenter, and mixed-version objects in one Worker, as after a deployment.
 // Runner: every change
 import assert from "node:assert/strict";
@@ -31,27 +31,26 @@ async function startWeb(t: TestContext): Promise<{ url: string; turn(isWell: boo
   return { url, turn: (isWell) => void (status = isWell ? 200 : 503) };
 }
 
-test("with max_format_version = 5, a Worker keeps all its data through a downgrade to 0.7.0 and another upgrade", async (t) => {
+test("a Worker keeps all its data through a downgrade to 0.8.0 and another upgrade", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
-  const CONFIG = JSON.stringify({ ...JSON.parse(VARIABLES.CONFIG!), max_format_version: 5 });
-  const bindings = { ...VARIABLES, CONFIG };
+  const bindings = VARIABLES;
   const first = await started(t, { code: await bundle(), bindings, dir });
   await fill(first, (await startWeb(t)).url);
   const written = await answers(first);
   await first.stop();
   const released = await started(t, { code: releasedWorker(), bindings, dir });
   await assertAnswers(released, written);
-  assert.equal(await (await released.put("/v1/kv/other?dc=dc2", "of 0.7.0")).text(), "true");
+  assert.equal(await (await released.put("/v1/kv/other?dc=dc2", "of 0.8.0")).text(), "true");
   await released.stop();
   const last = await started(t, { code: await bundle(), bindings, dir });
   await assertAnswers(last, written);
-  assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.7.0");
+  assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.8.0");
 });
 
 for (const [what, isReleased] of [
-  ["an agent of 0.7.0 is a client of this version's Worker", true],
-  ["an agent of this version is a client of 0.7.0's Worker", false],
+  ["an agent of 0.8.0 is a client of this version's Worker", true],
+  ["an agent of this version is a client of 0.8.0's Worker", false],
 ] as const)
   test(`${what}: catalog, keys, events, failure, rejoin and leave all work`, async (t) => {
     const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker() });
@@ -100,8 +99,8 @@ for (const [what, isReleased] of [
   });
 
 for (const [what, isReleased] of [
-  ["replicas and checkers of 0.7.0 serve a datacenter of this version", true],
-  ["replicas and checkers of this version serve a datacenter of 0.7.0", false],
+  ["replicas and checkers of 0.8.0 serve a datacenter of this version", true],
+  ["replicas and checkers of this version serve a datacenter of 0.8.0", false],
 ] as const)
   test(what, async (t) => {
     const own = await bundle();
@@ -132,7 +131,7 @@ for (const [what, isReleased] of [
     await eventuallyWorks("the check is critical", shows("critical"));
   });
 
-test("a 0.7.0 witness keeps its identity and still works after an upgrade and a downgrade", async (t) => {
+test("a 0.8.0 witness keeps its identity and still works after an upgrade and a downgrade", async (t) => {
   const token = "a-token-of-the-worker";
   const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));

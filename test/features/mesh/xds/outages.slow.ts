@@ -102,7 +102,7 @@ test("a first read that fails for a passing reason sends nothing, and the status
     await untilServed(cluster, clients);
   }));
 
-test("an agent whose servers run 0.7.0 serves", async () => {
+test("an agent whose servers run 0.8.0 serves", async () => {
   const released = await releasedMaker();
   const makerOf = ({ kind }: Node) => (kind === "server" ? released : createAgent);
   await withAgent(

@@ -1,4 +1,4 @@
-// The procedures of docs/operating/tls.md, under constant writes: a datacenter of version 0.7.0 moves to verified TLS,
+// The procedures of docs/operating/tls.md, under constant writes: a datacenter of version 0.8.0 moves to verified TLS,
 // and then to another authority. No write may be refused or lost.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
