@@ -446,6 +446,7 @@ export interface AutopilotConfiguration extends Omit<
 > {
   LastContactThreshold: string | number;
   ServerStabilizationTime: string | number;
+  /** This setting and the next two belong to Consul Enterprise, and have no effect. */
   RedundancyZoneTag?: string;
   DisableUpgradeMigration?: boolean;
   UpgradeVersionTag?: string;
