@@ -1,7 +1,6 @@
-// Builds dist/: the library entry points with their types, and the `proconsul` command. scripts/worker.ts adds the Worker.
+// Builds dist/: the library entry points and the `proconsul` command. Scripts add the types and the Worker.
 import type { Options } from "tsup";
 import { buildCommit } from "./scripts/build-commit.ts";
-import { writeDeclarations } from "./scripts/declarations.ts";
 import { loadedAfter } from "./scripts/loaded-after.ts";
 
 const shared: Options = {
@@ -54,7 +53,7 @@ export const commandAliases: Record<string, string> = { yaml: "./node_modules/ya
 /** Node prints the line of an uncaught error, so lines stay short. */
 export const lineLimit = 200;
 
-async function builds(): Promise<Options[]> {
+function builds(): Options[] {
   const define = { PROCONSUL_COMMIT: JSON.stringify(buildCommit()) };
   const library: Options = {
     entry: sharingEntries,
@@ -62,8 +61,6 @@ async function builds(): Promise<Options[]> {
     // app's. So the agent brings the router that it was tested with, and `proconsul/hono` imports only types.
     noExternal: [/^hono\/(?:router\/|utils\/mime)/],
     esbuildOptions: (options) => void Object.assign(options, { lineLimit }),
-    // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
-    dts: { entry: await writeDeclarations(libraryEntries), banner: '/// <reference lib="esnext.disposable" />' },
   };
   const command: Options = {
     entry: commandEntry,

@@ -41,7 +41,8 @@ const DOWNLOADS = IS_NODE ? "TypeScript, esbuild and others: about 20 MB" : "Nod
 const STEP_NAMES = new Map([
   ["clean", "an empty folder"],
   ["page", "the web UI"],
-  ["tsup", "the library, its types and the command (the longest step)"],
+  ["tsup", "the library and the command"],
+  ["declarations", "the types"],
   ["single-scripts", "the agent and the large commands"],
   ["commonjs", "the client for CommonJS"],
   ["worker", "the Worker"],

@@ -1,37 +1,34 @@
-// Writes the type declarations that tsup bundles. Every export states its type (`isolatedDeclarations`), so each file is
-// converted by itself. The compiler would take ten times as long, and an install from git waits for this.
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+// Writes the package's type declarations into dist/, bundled as its code is. tsup cannot, because TypeScript 7 lacks the
+// API that it needs. Every export states its type (`isolatedDeclarations`), so each file is converted by itself, and
+// the type check is left to `npm run check:types`.
+import { isAbsolute, relative } from "node:path";
 import { fileURLToPath } from "node:url";
+import { build } from "rolldown";
+import { dts } from "rolldown-plugin-dts";
+import { API, formatDiagnostics } from "typescript/sync";
+import { libraryEntries } from "../tsup.config.ts";
+import { allowUndefinedOptions } from "./undefined-options.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const outDir = join(root, "build/types");
+using typescript = new API();
 
-const declarationOf = (path: string): string => join(outDir, path.replace(/(?:\.d)?\.ts$/, ".d.ts"));
-
-/**
- * It leaves the type check to `npm run check:types`.
- * @param entries the paths of sources from the root, by name
- * @returns the paths of their declarations
- */
-export async function writeDeclarations(entries: Record<string, string>): Promise<Record<string, string>> {
-  // Imported lazily, because Bun reads the build's configuration without its tools.
-  const { isolatedDeclarationSync } = await import("oxc-transform");
-  const { allowUndefinedOptions } = await import("./undefined-options.ts");
-  rmSync(outDir, { recursive: true, force: true });
-  for (const path of ["src", "runtimes"].flatMap(sourcesIn)) {
-    const source = readFileSync(join(root, path), "utf8");
-    const { code, errors } = path.endsWith(".d.ts")
-      ? { code: source, errors: [] }
-      : isolatedDeclarationSync(path, source);
-    if (errors.length > 0) throw new Error(errors.map(({ codeframe, message }) => codeframe ?? message).join("\n"));
-    mkdirSync(dirname(declarationOf(path)), { recursive: true });
-    writeFileSync(declarationOf(path), allowUndefinedOptions(path, code));
-  }
-  return Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, declarationOf(path)]));
+function emit(source: string, fileName: string): { code: string } | { error: string } {
+  const { outputText, diagnostics = [] } = typescript.transpileDeclaration(source, {
+    fileName,
+    reportDiagnostics: true,
+  });
+  if (diagnostics.length > 0) return { error: formatDiagnostics(diagnostics, typescript) };
+  using parsed = typescript.createSourceFile("declarations.d.ts", outputText);
+  return { code: allowUndefinedOptions(relative(root, fileName), parsed.sourceFile) };
 }
 
-function sourcesIn(folder: string): string[] {
-  const names = readdirSync(join(root, folder), { recursive: true, encoding: "utf8" });
-  return names.filter((name) => name.endsWith(".ts")).map((name) => join(folder, name));
-}
+await build({
+  cwd: root,
+  input: libraryEntries,
+  external: (id) => !id.startsWith(".") && !isAbsolute(id) && !Object.values(libraryEntries).includes(id),
+  plugins: [dts({ cwd: root, dtsOnly: true, generator: { emit } })],
+  // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
+  output: { dir: "dist", banner: '/// <reference lib="esnext.disposable" />' },
+  checks: { bundlerTimings: false },
+  experimental: { attachDebugInfo: "none" },
+});

@@ -1,6 +1,6 @@
 // Turns the types in replies.ts into schemas, with TypeScript's checker.
 import { fileURLToPath } from "node:url";
-import ts from "typescript";
+import * as ts from "typescript/sync";
 import { configEntrySchema } from "./requests.ts";
 import {
   anyOf,
@@ -43,17 +43,15 @@ const { TypeFlags } = ts;
 /** Reads all operations, and adds their named types to `components`. */
 export function describedOperations(components: Components): Described[] {
   const path = fileURLToPath(new URL("replies.ts", import.meta.url));
-  const program = ts.createProgram([path], {
+  using typescript = new ts.API();
+  const program = typescript.createProgram([path], {
     strict: true,
     types: [],
     lib: ["lib.es2025.d.ts"],
     module: ts.ModuleKind.Preserve,
   });
-  const checker = program.getTypeChecker();
-  const replies = checker.tryGetMemberInModuleExports(
-    "Replies",
-    checker.getSymbolAtLocation(program.getSourceFile(path)!)!,
-  )!;
+  const { checker } = program.getProject();
+  const replies = checker.getMemberInModuleExports(checker.getSymbolOfSourceFile(path)!, "Replies")!;
   const converter = new Converter(checker, components);
   return checker
     .getDeclaredTypeOfSymbol(replies)
@@ -65,19 +63,19 @@ export function describedOperations(components: Components): Described[] {
     });
 }
 
-const membersOf = (type: ts.Type): ts.Type[] => (type.isUnion() ? type.types : [type]);
+const membersOf = (type: ts.Type): readonly ts.Type[] => (type.isUnionType() ? type.getTypes() : [type]);
 
 class Converter {
-  readonly #checker: ts.TypeChecker;
+  readonly #checker: ts.Checker;
   readonly #components: Components;
 
-  constructor(checker: ts.TypeChecker, components: Components) {
+  constructor(checker: ts.Checker, components: Components) {
     this.#checker = checker;
     this.#components = components;
   }
 
   comment(symbol: ts.Symbol): string {
-    return ts.displayPartsToString(symbol.getDocumentationComment(this.#checker)).replaceAll(/\s+/g, " ");
+    return symbol.getDocumentationComment(this.#checker).replaceAll(/\s+/g, " ");
   }
 
   outcomes(type: ts.Type, status: number): Outcome[] {
@@ -100,17 +98,17 @@ class Converter {
       : [{ status, media: "application/json", schema: this.#union(json, "") }, ...outcomes];
   }
 
-  #union(all: ts.Type[], field: string): Schema {
+  #union(all: readonly ts.Type[], field: string): Schema {
     const types = all.filter(({ flags }) => !(flags & (TypeFlags.Null | TypeFlags.Undefined)));
     if (types.length === 0) return { type: "null" };
     const isUint64 = types.some(({ flags }) => flags & TypeFlags.BigInt);
     const words = types
-      .filter((type) => type.isStringLiteral())
+      .filter((type) => type.isStringLiteralType())
       .map(({ value }) => value)
       .sort();
     const schemas = isUint64
       ? [UINT64]
-      : types.map((type) => (type.isStringLiteral() ? wordsOf(...words) : this.#single(type, field)));
+      : types.map((type) => (type.isStringLiteralType() ? wordsOf(...words) : this.#single(type, field)));
     const schema = anyOf([...new Map(schemas.map((each) => [JSON.stringify(each), each])).values()]);
     return all.some(({ flags }) => flags & TypeFlags.Null) ? orNull(schema) : schema;
   }
@@ -130,7 +128,7 @@ class Converter {
     if (this.#checker.isArrayLikeType(type)) return listOf(this.#union(membersOf(type.getNumberIndexType()!), field));
     const schema = this.#object(type);
     if (!type.isClassOrInterface()) return schema;
-    return this.#components.add("schemas", type.symbol.name, this.#commented(schema, type.symbol));
+    return this.#components.add("schemas", type.getSymbol()!.name, this.#commented(schema, type.getSymbol()!));
   }
 
   #object(type: ts.Type): Schema {

@@ -1,8 +1,8 @@
 // docs/reference/client.md: the exports of the entry points for applications, from their types and doc comments.
 // client-tasks.ts says which section each one goes in.
-import ts from "typescript";
+import * as ts from "typescript/ast";
 import { SHARED, type Task, TASKS } from "./client-tasks.ts";
-import { type Declared, exportsOf, resolve } from "./declarations.ts";
+import { type Declared, exportsOf, type Named, resolve } from "./declarations.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";
 
 /** The import path, source and contents of each entry point. */
@@ -63,7 +63,9 @@ const oneLine = (source: string): string =>
 function docOf(node: ts.Node): string {
   const comment = ts.getJSDocCommentsAndTags(node).findLast(ts.isJSDoc)?.getText() ?? "";
   const text = comment
-    .replaceAll(/^\/\*\*|\*\/$|^ *\*(?!\/)/gm, "")
+    // The text starts with any line comments above it.
+    .replace(/^[^]*?\/\*\*/, "")
+    .replaceAll(/\*\/$|^ *\*(?!\/)/gm, "")
     .replaceAll(/\s+/g, " ")
     .trim()
     .replaceAll(/@param (\w+)/g, "`$1`:")
@@ -97,13 +99,18 @@ function signatureOf(node: ts.Node): string {
 const hasMembers = (node?: ts.Node): node is ts.InterfaceDeclaration | ts.ClassDeclaration =>
   node !== undefined && (ts.isInterfaceDeclaration(node) || ts.isClassDeclaration(node));
 
+function isPrivate(member: ts.Node): boolean {
+  const { name } = member as Partial<Named>;
+  return name !== undefined && ts.isPrivateIdentifier(name);
+}
+
 /** A type's public members, and the bases to name. A base that the page does not list adds its members instead. */
 function shapeOf(
   node: ts.InterfaceDeclaration | ts.ClassDeclaration,
   listed: ReadonlySet<ts.Node>,
 ): { bases: string[]; members: ts.Node[] } {
   const bases: string[] = [];
-  const members: ts.Node[] = [...node.members].filter(({ name }) => !name || !ts.isPrivateIdentifier(name));
+  const members: ts.Node[] = [...node.members].filter((member) => !isPrivate(member));
   for (const base of node.heritageClauses?.flatMap(({ types }) => [...types]) ?? []) {
     const [found] = resolve(node.getSourceFile(), base.getText());
     if (hasMembers(found) && !listed.has(found)) {
@@ -148,11 +155,16 @@ function typesNamedBy(roots: Iterable<ts.Node>, known: Iterable<ts.Node>): Decla
   const seen = new Set([...pending, ...known]);
   const found: Declared[] = [];
   const visit = (node: ts.Node): void => {
-    if (ts.isBlock(node) || (ts.isClassElement(node) && node.name && ts.isPrivateIdentifier(node.name))) return;
-    const name = ts.isTypeReferenceNode(node) ? node.typeName.getText() : "";
-    // Added members are listed with their interface.
-    if (ts.isExpressionWithTypeArguments(node) && node.expression.getText() === "Added") {
-      for (const added of resolve(node.getSourceFile(), node.typeArguments![0]!.getText().replace(/<.*/, "")))
+    if (ts.isBlock(node) || (ts.isClassElement(node) && isPrivate(node))) return;
+    const written = ts.isTypeReferenceNode(node) ? node.typeName.getText() : "";
+    // A base, and members that were added, are listed with their interface.
+    const isBase = ts.isHeritageClause(node.parent);
+    const name = isBase ? "" : written;
+    if (isBase && written === "Added") {
+      for (const added of resolve(
+        node.getSourceFile(),
+        (node as ts.TypeReferenceNode).typeArguments![0]!.getText().replace(/<.*/, ""),
+      ))
         visit(added);
       return;
     }
@@ -165,7 +177,7 @@ function typesNamedBy(roots: Iterable<ts.Node>, known: Iterable<ts.Node>): Decla
       seen.add(each);
       pending.add(each);
     }
-    ts.forEachChild(node, visit);
+    node.forEachChild(visit);
   };
   // The loop also reaches what `visit` adds.
   for (const node of pending) visit(node);
@@ -255,7 +267,7 @@ export function clientPage(): string {
   );
   // A type may be exported under another name than its own.
   return items.reduce((renamed, { name, nodes: [node] }) => {
-    const own = (node as ts.NamedDeclaration).name!.getText();
+    const own = (node as Named).name.getText();
     return own === name ? renamed : renamed.replaceAll(new RegExp(`\\b${own}\\b`, "g"), name);
   }, text);
 }

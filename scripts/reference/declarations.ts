@@ -1,7 +1,9 @@
 // Finds the declarations that an entry point exports. It follows imports by syntax alone, which is much faster than
 // TypeScript's checker.
-import { readFileSync } from "node:fs";
-import ts from "typescript";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import * as ts from "typescript/ast";
+import { API } from "typescript/sync";
 
 /** A name with its declarations. An overloaded function has several. */
 export interface Declared {
@@ -9,35 +11,36 @@ export interface Declared {
   nodes: ts.Node[];
 }
 
+/** A declaration that has a name. */
+export type Named = ts.Declaration & { name: ts.Node };
+
+/** The compiler's process ends with this one. */
+const typescript = new API();
 const files = new Map<string, ts.SourceFile>();
 
-function parsed({ href }: URL): ts.SourceFile {
-  const file =
-    files.get(href) ?? ts.createSourceFile(href, readFileSync(new URL(href), "utf8"), ts.ScriptTarget.Latest, true);
-  files.set(href, file);
-  return file;
-}
+const parsed = (path: string): ts.SourceFile =>
+  files.getOrInsertComputed(path, () => typescript.createSourceFileFromFile(path).sourceFile);
 
 /** The file that an import or export refers to. Packages are not followed. */
 function sourceOf({ moduleSpecifier }: ts.ImportDeclaration | ts.ExportDeclaration): ts.SourceFile | undefined {
   if (moduleSpecifier === undefined || !ts.isStringLiteral(moduleSpecifier)) return undefined;
   const { text } = moduleSpecifier;
-  return text.startsWith(".") ? parsed(new URL(text, moduleSpecifier.getSourceFile().fileName)) : undefined;
+  return text.startsWith(".") ? parsed(join(dirname(moduleSpecifier.getSourceFile().fileName), text)) : undefined;
 }
 
-const declarationsIn = (file: ts.SourceFile): ts.NamedDeclaration[] =>
+const declarationsIn = (file: ts.SourceFile): Named[] =>
   file.statements
     .flatMap((node): readonly ts.Node[] => (ts.isVariableStatement(node) ? node.declarationList.declarations : [node]))
-    .filter((node): node is ts.NamedDeclaration => (node as ts.NamedDeclaration).name !== undefined);
+    .filter((node): node is Named => (node as Named).name !== undefined);
 
 /** The declarations of `name` as `file` sees it. Empty for a global, or a name from a package. */
 export function resolve(file: ts.SourceFile, name: string): ts.Node[] {
-  const own = declarationsIn(file).filter((node) => node.name?.getText() === name);
+  const own = declarationsIn(file).filter((node) => node.name.getText() === name);
   if (own.length > 0) return own;
   for (const node of file.statements) {
     if (!ts.isImportDeclaration(node) && !ts.isExportDeclaration(node)) continue;
     const names = ts.isImportDeclaration(node) ? node.importClause?.namedBindings : node.exportClause;
-    const elements = names !== undefined && "elements" in names ? [...names.elements] : [];
+    const elements = names && (ts.isNamedImports(names) || ts.isNamedExports(names)) ? [...names.elements] : [];
     const found = elements.find((element) => element.name.text === name);
     const source = found && sourceOf(node);
     if (found && source) return resolve(source, (found.propertyName ?? found.name).text);
@@ -48,7 +51,7 @@ export function resolve(file: ts.SourceFile, name: string): ts.Node[] {
 function exportsIn(file: ts.SourceFile): Declared[] {
   const names = declarationsIn(file)
     .filter((node) => ts.getCombinedModifierFlags(node) & ts.ModifierFlags.Export)
-    .map((node) => node.name!.getText());
+    .map((node) => node.name.getText());
   const starred: Declared[] = [];
   for (const node of file.statements.filter(ts.isExportDeclaration)) {
     if (node.exportClause === undefined) starred.push(...exportsIn(sourceOf(node)!));
@@ -61,7 +64,7 @@ function exportsIn(file: ts.SourceFile): Declared[] {
 
 /** All exports of the file at this path in the repository. @throws Error if one has no declaration */
 export function exportsOf(path: string): Declared[] {
-  const all = exportsIn(parsed(new URL(`../../${path}`, import.meta.url)));
+  const all = exportsIn(parsed(fileURLToPath(new URL(`../../${path}`, import.meta.url))));
   const lost = all.find(({ nodes }) => nodes.length === 0);
   if (lost !== undefined) throw new Error(`${path}: found no declaration of ${lost.name}`);
   return all;

@@ -40,7 +40,7 @@ describe("package", () => {
 
   test("the package contains only the built files and the documentation", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.c?js|(?:\.d-[\w-]{8})?\.d\.c?ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|llms\.txt|dist\/LICENSES\.txt|monitoring\/[\w/.-]+|src\/http\/openapi\.json|(?:tools\/)?package\.json|systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.c?js|\.d\.c?ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|llms\.txt|dist\/LICENSES\.txt|monitoring\/[\w/.-]+|src\/http\/openapi\.json|(?:tools\/)?package\.json|systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],

@@ -37,7 +37,9 @@ const replaced = (declarations: Declarations, pattern: RegExp, by: string): Decl
   Object.fromEntries(Object.entries(declarations).map(([path, text]) => [path, text.replace(pattern, by)]));
 
 const exportedNames = (text: string): string[] =>
-  [...text.matchAll(/^export (?:type )?\{(.*?)\}/gm)].flatMap(([, list]) => list.match(/\w+(?=,|\s*$)/g) ?? []);
+  [...text.matchAll(/^export (?:(?:type )?\{(.*?)\}|(?:declare )?(?:class|const|function|interface|type) (\w+))/gm)]
+    .flatMap(([, list, name]) => name ?? list.match(/\w+(?=,|\s*$)/g) ?? [])
+    .filter((name, at, all) => all.indexOf(name) === at);
 
 /** Uses the current entry point in the place of the released one. */
 const programFor = (version: string, path: string, text: string): string => {

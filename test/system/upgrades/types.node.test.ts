@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import ts from "typescript";
+import * as ts from "typescript/sync";
 import { buildIfStale } from "../../support/built.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { root } from "../../support/suites.ts";
@@ -22,7 +22,8 @@ const comparable = (text: string): string =>
 
 describe("the types of the releases", () => {
   let dir: ReturnType<typeof temporaryDir>;
-  let program: ts.Program;
+  let typescript: ts.API;
+  let checker: ts.Checker;
   const entries = new Map<string, string[]>();
 
   function write(path: string, text: string): string {
@@ -32,37 +33,30 @@ describe("the types of the releases", () => {
     return file;
   }
 
-  /** Adds files to the program. */
-  function compile(files: string[], more: ts.CompilerOptions = {}): void {
-    const options = { strict: true, module: ts.ModuleKind.Preserve, types: ["node"], ...more };
-    const host = ts.createCompilerHost(options);
-    const { getSourceFile } = host;
-    host.getCurrentDirectory = () => dir.path;
-    host.getSourceFile = (name, ...rest) => program?.getSourceFile(name) ?? getSourceFile(name, ...rest);
-    program = ts.createProgram([...(program?.getRootFileNames() ?? []), ...files], options, host);
-  }
+  const compile = (files: string[], more = {}): ts.Program =>
+    typescript.createProgram(files, { strict: true, module: ts.ModuleKind.Preserve, types: ["node"], ...more });
 
-  function errorsIn(name: string, text: string, more?: ts.CompilerOptions): string[] {
+  function errorsIn(name: string, text: string, more?: object): string[] {
     const file = write(name, text);
-    compile([file], more);
-    return ts
-      .getPreEmitDiagnostics(program, program.getSourceFile(file))
-      .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, "\n").replaceAll(dir.path, ""));
+    using program = compile([file], more);
+    const all = [
+      program.getProgramDiagnostics(),
+      program.getSyntacticDiagnostics(file),
+      program.getSemanticDiagnostics(file),
+    ];
+    return all.flat().map((each) => ts.flattenDiagnosticMessage(each, "\n").replaceAll(dir.path, ""));
   }
 
   function typesOf(version: string, entry: string): Map<string, ts.Symbol> {
-    const checker = program.getTypeChecker();
-    const module = checker.getSymbolAtLocation(program.getSourceFile(join(dir.path, version, entry))!)!;
+    const module = checker.getSymbolOfSourceFile(join(dir.path, version, entry))!;
     const target = (each: ts.Symbol) => (each.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(each) : each);
     const all = checker.getExportsOfModule(module).map((each) => [each.name, target(each)] as const);
     return new Map(all.filter(([, { flags }]) => flags & (ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias)));
   }
 
-  const membersOf = (type: ts.Symbol): ts.Symbol[] =>
-    program.getTypeChecker().getDeclaredTypeOfSymbol(type).getProperties();
+  const membersOf = (type: ts.Symbol): readonly ts.Symbol[] => checker.getDeclaredTypeOfSymbol(type).getProperties();
 
   function mayBeUndefined(member: ts.Symbol): boolean {
-    const checker = program.getTypeChecker();
     return checker.isTypeAssignableTo(checker.getUndefinedType(), checker.getTypeOfSymbol(member));
   }
 
@@ -75,9 +69,14 @@ describe("the types of the releases", () => {
       for (const [path, text] of Object.entries(all)) write(join(version, path), comparable(text));
       entries.set(version, Object.keys(all).filter(isEntry));
     }
-    compile([...entries].flatMap(([version, paths]) => paths.map((path) => join(dir.path, version, path))));
+    typescript = new ts.API({ cwd: dir.path });
+    const files = [...entries].flatMap(([version, paths]) => paths.map((path) => join(dir.path, version, path)));
+    ({ checker } = compile(files).getProject());
   });
-  after(() => dir?.remove());
+  after(() => {
+    typescript?.close();
+    dir?.remove();
+  });
 
   for (const version of TYPED_RELEASES) {
     test(`a member that ${version} always had still needs no check`, () => {
