@@ -64,7 +64,8 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
     write(join(folder, "taken"), replaced(current, /readonly transport: Transport/, "readonly transport: any"));
     const files = TYPED_RELEASES.flatMap((version) => {
       const declarations = recordedTypes(version);
-      write(join(folder, version), declarations);
+      // The bundler of 0.8.0 declared this class as a value, but only its type was ever exported.
+      write(join(folder, version), replaced(declarations, /(?<=^export \{.*)\b\w+ as Transport\b/m, "type $&"));
       return Object.keys(declarations)
         .filter(isEntry)
         .map((path) => {
