@@ -5,6 +5,7 @@ import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { commonJsEntries, libraryEntries } from "../tsup.config.ts";
+import { buildCommit } from "./build-commit.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 /** All entry points are in one file, so that they share their classes. */
@@ -21,6 +22,8 @@ await build({
   packages: "external",
   format: "cjs",
   target: "node26",
+  // Only copies of one build share their connections, so this must name the same commit as the ES modules.
+  define: { PROCONSUL_COMMIT: JSON.stringify(buildCommit()) },
   // Jest refuses `import()`.
   supported: { "dynamic-import": false },
   logLevel: "warning",

@@ -230,8 +230,8 @@ test("raft and gossip import neither Consul's record types nor each other", () =
   );
 });
 
-test("the client imports nothing outside its folder but types and helpers", () => {
-  const allowed = ["client", "util", "types"];
+test("the client imports nothing outside its folder but types, helpers and the version", () => {
+  const allowed = ["client", "util", "version", "types"];
   // Only the routing client loads a package, and only for a route with a regular expression.
   const wrong = imports.filter(
     ({ from, to }) =>

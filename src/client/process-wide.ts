@@ -1,5 +1,6 @@
 // State that all clients of a process share. In `globalThis`, it outlasts a hot reload and covers all copies of this
-// module. The copies may be different versions, so the symbol's number must change with the shape of that state.
+// module. That state is objects of the client's own classes, so only copies of the same build share it.
+import { BUILD } from "../version.ts";
 import { isEdgeRuntime } from "./clock.ts";
 import { SHARED_MAX } from "./retries-and-timeouts.ts";
 
@@ -18,7 +19,7 @@ interface Shared {
 }
 
 function shared(): Shared {
-  const key = Symbol.for("proconsul.shared.2");
+  const key = Symbol.for(`proconsul.shared.${BUILD}`);
   return ((globalThis as Record<symbol, Shared>)[key] ??= { owners: new WeakMap(), identities: 0 });
 }
 

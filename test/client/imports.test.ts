@@ -17,8 +17,8 @@ function importsOf(file: URL, seen = new Set<string>()): Set<string> {
   return seen;
 }
 
-test("the client imports only util and types modules, and no package", () => {
+test("the client imports only util and types modules and the version, and no package", () => {
   const files = [...importsOf(new URL("client/index.ts", src))].map((href) => href.slice(src.href.length));
   assert.ok(files.includes("client/kv/kv.ts") && files.includes("client/replica/replica-feed.ts"), files.join(" "));
-  for (const file of files) assert.match(file, /^(client|util|types)\//);
+  for (const file of files) assert.match(file, /^((client|util|types)\/|version\.ts$)/);
 });

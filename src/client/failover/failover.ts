@@ -44,9 +44,8 @@ export function failoverOf(options: Options): Failover | undefined {
   const addresses = [...new Set(given.map((each: string) => urlOf(each.trim())))];
   const base = `${addresses.join()}/v1/`;
   const clock: Clock = withDefaults(systemClock, options.clock);
-  // A client that is made for each request need not find the dead server again. The number keeps apart the list
-  // of a copy of 0.7.0, which has another shape.
-  const { list, slots, budget } = processWide(options, `failover 2 ${base}`, () => ({
+  // A client that is made for each request need not find the dead server again.
+  const { list, slots, budget } = processWide(options, `failover ${base}`, () => ({
     list: new AddressList(addresses, clock),
     slots: new Slots(clock),
     budget: new RetryBudget(),

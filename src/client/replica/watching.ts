@@ -43,7 +43,7 @@ export function watchingOf(
   let holdsProcess = false;
   return {
     source: isOwnSource ? sharedSource(watches, sender, budget.reserve, !watchSource) : watchSource,
-    lifetimes: processWide({ clock: given.clock }, "lifetimes", () => lifetimes(unrefClock)),
+    lifetimes: processWide({ clock: given.clock }, "lifetimes", () => lifetimes(unrefClock, given.clock ?? globalThis)),
     clock: unrefClock,
     watched: new Map(),
     most: isOwnSource ? WATCHES_MAX : OTHER_WATCHES_MAX,

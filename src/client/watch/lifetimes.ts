@@ -2,6 +2,7 @@
 // frozen, and lets a process exit whose connections would hold it.
 import type { Clock } from "../clock.ts";
 import { EXIT_GAP_MS, FROZEN_MS, IDLE_MS, TICK_MS } from "../retries-and-timeouts.ts";
+import { exitOffers, lastReleaseJoiner } from "./exit-offers.ts";
 
 /** A running watch. */
 export interface Running {
@@ -24,8 +25,8 @@ export interface Lifetimes {
   noticeFreeze(): void;
 }
 
-/** The clock's `sleep` must keep no process alive. */
-export function lifetimes({ now, wall, sleep }: Clock): Lifetimes {
+/** The clock's `sleep` must keep no process alive. @param owner the program's own clock, or else `globalThis` */
+export function lifetimes({ now, wall, sleep }: Clock, owner: object): Lifetimes {
   const running = new Set<Running>();
   let timer: AbortController | undefined;
   let awakeAt = 0;
@@ -45,14 +46,26 @@ export function lifetimes({ now, wall, sleep }: Clock): Lifetimes {
     for (const watch of [...running].filter((each) => !each.isNeeded())) watch.stop();
   };
 
+  const holders = (): Running[] => [...running].filter((watch) => watch.holdsProcess());
+  const areIdle = (): boolean => holders().every((watch) => watch.isIdle());
+
   /** A process that has nothing else to do exits in this gap. */
-  const offerExit = async (): Promise<void> => {
-    const holders = [...running].filter((watch) => watch.holdsProcess());
-    if (!holders.length || !holders.every((watch) => watch.isIdle())) return;
+  const offerExit = (): void => {
+    if (!areIdle()) return;
+    const paused = holders();
     offeredAt = now();
-    for (const watch of holders) watch.disconnect();
-    await sleep(EXIT_GAP_MS);
-    for (const watch of holders) if (running.has(watch)) watch.resume(0);
+    for (const watch of paused) watch.disconnect();
+    void sleep(EXIT_GAP_MS).then(() => {
+      for (const watch of paused) if (running.has(watch)) watch.resume(0);
+    });
+  };
+  const joinLastRelease = lastReleaseJoiner(owner, offerExit, areIdle);
+
+  const offerExitWithOthers = (): void => {
+    if (!holders().length) return void exitOffers().delete(offerExit);
+    exitOffers().add(offerExit);
+    joinLastRelease();
+    if (now() - offeredAt >= IDLE_MS && areIdle()) for (const offer of exitOffers()) offer();
   };
 
   const tick = async ({ signal }: AbortController): Promise<void> => {
@@ -63,7 +76,7 @@ export function lifetimes({ now, wall, sleep }: Clock): Lifetimes {
       if (signal.aborted) return;
       stopUnneeded();
       noticeFreeze();
-      if (now() - offeredAt >= IDLE_MS) void offerExit();
+      offerExitWithOthers();
     }
   };
 
@@ -75,6 +88,7 @@ export function lifetimes({ now, wall, sleep }: Clock): Lifetimes {
     remove(watch) {
       running.delete(watch);
       if (running.size) return;
+      exitOffers().delete(offerExit);
       timer?.abort();
       timer = undefined;
     },
