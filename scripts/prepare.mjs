@@ -8,7 +8,7 @@
 import { execFileSync, execSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { sep } from "node:path";
-import { refuseOldRuntime } from "./setup.mjs";
+import { exitOnOldRuntime } from "../src/client/old-runtime.mjs";
 
 const { env } = process;
 const { npm_execpath: manager = "", npm_command: command } = env;
@@ -27,7 +27,7 @@ function prepare() {
 
 /** With musl, Deno's installer fails. */
 function installTools() {
-  refuseOldRuntime();
+  exitOnOldRuntime();
   if (process.platform !== "linux" || process.report.getReport().header.glibcVersionRuntime !== undefined)
     return install("--workspaces --include-workspace-root");
   console.error("The tests' tools need glibc, so they are left out. You can still run, build and pack Proconsul.");
@@ -42,7 +42,7 @@ function lockedVersion(name) {
 /** npm is about to pack its own clone, where it has installed what the build needs. */
 function buildForNpm() {
   if (existsSync("dist")) return;
-  refuseOldRuntime();
+  exitOnOldRuntime();
   execSync("npm run build", { stdio: "inherit" });
 }
 

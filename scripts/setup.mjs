@@ -7,21 +7,12 @@ import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSyn
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { exitOnOldRuntime } from "../src/client/old-runtime.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const modules = join(root, "node_modules");
 /** Lists the versions that this script installed. Any other node_modules belongs to the user. */
 const RECEIPT = ".proconsul-setup.json";
-
-/** Exits with one line if this runtime is older than `engines` allows. ../runtimes/unsupported-runtime.ts is TypeScript. */
-export function refuseOldRuntime() {
-  const name = ["Bun", "Deno", "Node"].find((each) => each.toLowerCase() in process.versions);
-  const version = process.versions[name.toLowerCase()];
-  const oldest = readJson(join(root, "package.json")).engines[name.toLowerCase()].replace(">=", "");
-  if (version.localeCompare(oldest, "en", { numeric: true }) >= 0) return;
-  console.error(`Proconsul needs ${name} ${oldest} or later, and this is ${name} ${version}. Upgrade ${name}.`);
-  process.exit(1);
-}
 
 /** Installs the packages that a fresh clone lacks. If that fails, it prints why and exits with 1. */
 export function setUp() {
@@ -122,6 +113,6 @@ function readJson(path) {
 
 // A Node that is too old lacks `import.meta.main`.
 if (process.argv[1]?.endsWith("setup.mjs")) {
-  refuseOldRuntime();
+  exitOnOldRuntime();
   setUp();
 }

@@ -7,6 +7,7 @@ import type { PoolConstructors } from "./agent/pool/pool-constructors.ts";
 import type { AgentRole } from "./agent/role.ts";
 import { refuseUnsupported } from "./agent/unsupported-settings.ts";
 import { ConfiguredWatches } from "./agent/watch/watches.ts";
+import { refuseOldRuntime } from "./client/old-runtime.mjs";
 import type { AgentConfig } from "./config/agent-config.ts";
 import { loadPatterns } from "./filter/regex.ts";
 import type { TlsConnection } from "./platform.ts";
@@ -86,6 +87,7 @@ export async function startAgent<O>(
   options: CoreOptions & O,
   { pools, features, isLean = false }: AgentBuild<O>,
 ): Promise<RunningAgent> {
+  refuseOldRuntime();
   refuseUnsupported(options.config, options.platform);
   for (const feature of features) await feature.validate?.(options.config);
   const agent = new Agent(options, pools, await roleMaker(options, pools));

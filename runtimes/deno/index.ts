@@ -1,4 +1,5 @@
 // `proconsul/deno`: everything an agent needs on Deno. The platform, stores and configuration are shared with Node.
+import { refuseOldRuntime } from "../../src/client/old-runtime.mjs";
 import { type EmbeddedAgent, embed, type EmbedOptions } from "../node/embed.ts";
 import { runtime } from "./runtime.ts";
 
@@ -8,6 +9,8 @@ export { listenDns, recurse } from "./dns.ts";
 export { listenHttp } from "./http.ts";
 export { main } from "./main.ts";
 export { httpPeers, listenPeers } from "./peers.ts";
+
+refuseOldRuntime();
 
 /** Starts an agent inside this program. @throws OperationalError that explains the problem and the fix */
 export const startAgent = (options: EmbedOptions): Promise<EmbeddedAgent> => embed(options, runtime);

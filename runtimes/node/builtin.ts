@@ -3,7 +3,6 @@ import type * as fs from "node:fs/promises";
 import type * as http2 from "node:http2";
 import type * as path from "node:path";
 import type * as url from "node:url";
-import { importUnbundled } from "../import-unbundled.ts";
 
 interface Builtins {
   "fs/promises": typeof fs;
@@ -14,7 +13,5 @@ interface Builtins {
 
 /** The module `node:NAME`. It rejects where there is none. */
 export async function builtin<Name extends keyof Builtins>(name: Name): Promise<Builtins[Name]> {
-  const specifier = `node:${name}`;
-  // Bun 1.2.0 has no getBuiltinModule.
-  return (globalThis.process?.getBuiltinModule?.(specifier) ?? (await importUnbundled(specifier))) as Builtins[Name];
+  return process.getBuiltinModule(`node:${name}`) as Builtins[Name];
 }

@@ -1,5 +1,5 @@
 // `proconsul/node`: everything an agent needs on Node: the platform, durable stores, listeners and configuration.
-import { refuseOldNode } from "../unsupported-runtime.ts";
+import { refuseOldRuntime } from "../../src/client/old-runtime.mjs";
 import { type EmbeddedAgent, embed, type EmbedOptions } from "./embed.ts";
 import { runtime } from "./runtime.ts";
 
@@ -9,7 +9,7 @@ export { listenHttp } from "./http.ts";
 export { main } from "./main.ts";
 export { httpPeers, listenPeers } from "./peers.ts";
 
-refuseOldNode();
+refuseOldRuntime();
 
 /** Starts an agent inside this program. @throws OperationalError that explains the problem and the fix */
 export const startAgent = (options: EmbedOptions): Promise<EmbeddedAgent> => embed(options, runtime);

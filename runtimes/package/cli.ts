@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // dist/cli.js, the package's `proconsul` command. It is ../cli.ts with a quicker way to load the agent and the large
 // commands. See DESIGN.md.
+import { exitOnOldRuntime } from "../../src/client/old-runtime.mjs";
 import { main } from "../main.ts";
 import { explainingFailure } from "../unsupported-runtime.ts";
 import { untilSettled } from "../until-settled.ts";
@@ -17,4 +18,5 @@ function start(args: readonly string[]): Promise<void> {
   return (ofScript ?? main)(args);
 }
 
+exitOnOldRuntime();
 await untilSettled(start(process.argv.slice(2)));

@@ -18,9 +18,6 @@ export const wasUnsent = (error: unknown, url: string): boolean =>
 /** Matches a URL on this machine. */
 export const LOOPBACK: RegExp = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1])[:/]/;
 
-/** Matches the versions of Bun before 1.4, whose HTTP client differs in many ways. */
-export const OLD_BUN: RegExp = /^1\.[0-3]\./;
-
 const firstFetch = /* @__PURE__ */ (() => globalThis.fetch)();
 
 /** False if the program or a test has replaced `fetch`. */

@@ -138,7 +138,4 @@ export function isEdgeRuntime(): boolean {
 export const asyncDispose: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
 
 /** Lets the process exit before this timer fires. */
-export const unrefTimer = (timer: unknown): void =>
-  typeof timer === "number"
-    ? (globalThis as { Deno?: { unrefTimer?(timer: number): void } }).Deno?.unrefTimer?.(timer)
-    : (timer as { unref?(): void }).unref?.();
+export const unrefTimer = (timer: unknown): void => (timer as { unref?(): void }).unref?.();

@@ -11,14 +11,9 @@ export interface UndiciDispatcher {
   close(): Promise<void>;
 }
 
-const runtime = globalThis as unknown as {
-  process?: { versions?: { undici?: string } };
-  [dispatcher: symbol]: UndiciDispatcher | undefined;
-};
-
 /** Undefined until undici is loaded. */
 export const globalDispatcher = (): UndiciDispatcher | undefined =>
-  runtime[Symbol.for(`undici.globalDispatcher.${parseInt(runtime.process?.versions?.undici ?? "") >= 8 ? 2 : 1}`)];
+  (globalThis as Record<symbol, UndiciDispatcher | undefined>)[Symbol.for("undici.globalDispatcher.2")];
 
 /** The options of an ordinary `Agent`. Undefined for a proxy, a mock, or one with interceptors. */
 export function agentOptions(

@@ -16,7 +16,7 @@ import { unproxied } from "./unproxied.ts";
 
 const runtime = globalThis as { Bun?: object; Deno?: { createHttpClient?(options: object): { close(): void } } };
 
-/** False for Bun and Deno, and for Node 20. */
+/** False for Bun and Deno. */
 export const isNode = (): boolean => !!globalThis.navigator?.userAgent?.startsWith("Node.js");
 
 type Send = (init: RequestInit) => Promise<Response>;

@@ -1,7 +1,7 @@
 // Sends a write at most once. If a connection breaks, the `fetch` of Bun and of Deno silently sends its request again,
 // though it may have been applied. Neither has an option against that, but each never repeats one kind of body.
-// Where that body is not possible, the write gets a new connection. Only Deno before 2.9.6 repeats it there.
-import { callFetch, isRuntimeFetch, isStream, OLD_BUN, reason } from "./call-fetch.ts";
+// Where that body is not possible, the write gets a new connection.
+import { callFetch, isRuntimeFetch, isStream, reason } from "./call-fetch.ts";
 import { firstSetTimeout } from "./clock.ts";
 import { avoidingIdle, isNode } from "./idle-connections.ts";
 import { isBytes } from "./json.ts";
@@ -9,8 +9,8 @@ import { discard, following } from "./redirects.ts";
 import { denoOptions } from "./unproxied.ts";
 
 const runtime = globalThis as {
-  Bun?: { version: string; semver: { order(a: string, b: string): number } };
-  Deno?: { version: { deno: string }; createHttpClient?(options: object): { close(): void } };
+  Bun?: object;
+  Deno?: { createHttpClient?(options: object): { close(): void } };
 };
 
 /**
@@ -19,8 +19,6 @@ const runtime = globalThis as {
  */
 const NOT_BEGUN = /connection error received: not a result of an error|stream error received: refused stream/;
 const NOT_BEGUN_MAX = 3;
-/** Matches the versions before 2.9.6. */
-const OLD_DENO = /^(1\.|2\.([0-8]\.|9\.[0-5]\b))/;
 /** A transaction that only gets a key and then deletes it. */
 const TAKE = /^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\1}}]$/;
 const KEY_ROUTE = /\/v1\/(once\/)?kv\//;
@@ -122,26 +120,21 @@ function takesChunks({ url, isToAgent }: Write): boolean {
 const isEmptyLockWrite = ({ url, init, isToAgent }: Write): boolean =>
   isToAgent && !init.body && LOCK_FLAGS.test(url) && /[?&](acquire|release)=/.test(url);
 
-/** A proxy's refusal lacks an agent's header. An agent refuses chunks only for an event, which an old Deno sends. */
-function refusesBody({ url, isToAgent }: Write, { status, headers }: Response): boolean {
+/** A proxy's refusal lacks an agent's header. */
+function refusesBody({ isToAgent }: Write, { status, headers }: Response): boolean {
   if (status === 411) return true;
   if (!isToAgent) return false;
-  if (status === 400 && url.includes("/v1/event/fire/")) return true;
   return PROXY_REFUSALS.includes(status) && !headers.has("X-Consul-Default-Acl-Policy");
 }
 
 /** Bun repeats no stream, and nothing on a new connection. */
 async function onBun(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
-  const { version, semver } = runtime.Bun!;
-  // Newer versions repeat only the methods that HTTP calls idempotent.
-  if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0)
-    return pooled(write)(fetch, url, init);
+  // It repeats only the methods that HTTP calls idempotent.
+  if (/^(POST|PATCH)$/i.test(init.method!)) return pooled(write)(fetch, url, init);
   const isFilled = takesFiller(write);
   const given = isFilled ? FILLER : (init.body ?? "");
   if (
-    // These versions repeat the head of a stream, and then hang.
-    OLD_BUN.test(version) ||
     // `fetch` cannot redirect a stream.
     !write.isFollowed ||
     !mayChangeBody(write) ||
@@ -184,8 +177,7 @@ async function onDeno(write: Write): Promise<Response> {
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
   // An empty Blob is chunked, which some servers and routes refuse. But a new connection uses up a port.
-  if (!body.size && !takesChunks(write) && !OLD_DENO.test(runtime.Deno!.version.deno))
-    return onNewDenoConnection(write);
+  if (!body.size && !takesChunks(write)) return onNewDenoConnection(write);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();

@@ -8,6 +8,7 @@ import type { callFetch, ClientFetch } from "./call-fetch.ts";
 import type { Clock, Sleep } from "./clock.ts";
 import { Exchange, type ExchangeOwner } from "./exchange.ts";
 import { parseJson, stringifyJson } from "./json.ts";
+import { refuseOldRuntime } from "./old-runtime.mjs";
 import { codeOf, mayHaveWritten } from "./outage.ts";
 import type { Carried, Queued, Ready, Received } from "./received.ts";
 import { locationOf } from "./redirects.ts";
@@ -194,6 +195,7 @@ export class Transport {
   readonly #defaults: TransportOptions<TokenSource> & ExchangeOwner & { clock?: Partial<Clock> };
 
   constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue, carrier?: Carrier, keys?: Keys) {
+    refuseOldRuntime();
     if (Array.isArray(options.address)) throw new TypeError("address takes one address: pass a list as addresses");
     this.#base = carrier?.base ?? `${urlOf(options.address || "127.0.0.1:8500")}/v1/`;
     this.#carrier = carrier;

@@ -253,8 +253,8 @@ export interface SessionRequest {
    */
   OutlivesNode?: boolean;
   /**
-   * Ends the session just after one `TTL`, of 1 to 50 s, and then frees its locks without a delay. Consul and older
-   * agents ignore it, so look for it in the reply to a renewal.
+   * Ends the session just after one `TTL`, of 1 to 50 s, and then frees its locks without a delay. Consul ignores
+   * it, so look for it in the reply to a renewal.
    */
   StrictTTL?: boolean;
 }

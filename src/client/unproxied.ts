@@ -6,7 +6,7 @@ type HttpClient = { close(): void };
 
 const runtime = globalThis as unknown as {
   process?: { env?: Record<string, string | undefined> };
-  Bun?: { version: string; semver: { order(a: string, b: string): number } };
+  Bun?: object;
   Deno?: {
     permissions?: { querySync?(right: { name: string }): { state: string; partial?: boolean } };
     createHttpClient?(options: object): HttpClient;
@@ -51,8 +51,7 @@ function directOptions(url: string): object | undefined {
   const origin = LOCAL.exec(url)?.[1];
   if (!origin) return;
   const { Bun, Deno } = runtime;
-  // Older versions ignore `false`.
-  if (Bun) return isProxied(url) ? { proxy: Bun.semver.order(Bun.version, "1.4.5") < 0 && origin } : undefined;
+  if (Bun) return isProxied(url) ? { proxy: false } : undefined;
   if (Deno) {
     // Deno reads the variables only once, too.
     if (!denoClients.has(origin)) {

@@ -1,5 +1,5 @@
 // A GET that keeps no process alive, for runtimes whose `fetch` gives a request no socket of its own.
-import { isRuntimeFetch, LOOPBACK, OLD_BUN } from "./call-fetch.ts";
+import { isRuntimeFetch, LOOPBACK } from "./call-fetch.ts";
 import { agentOptions, globalDispatcher } from "./dispatcher.ts";
 import { isProxied } from "./unproxied.ts";
 
@@ -24,7 +24,7 @@ interface Runtime {
       pipeline(from: object, to: object, done: () => void): AsyncIterable<Uint8Array>;
     };
     getBuiltinModule(name: "zlib"): { createGunzip(): object };
-    readonly versions: { undici?: string; bun?: string };
+    readonly versions: { bun?: string };
   };
   Deno?: {
     connectTls(to: { hostname: string; port: number }): Promise<{ unref(): void }>;
@@ -40,15 +40,13 @@ let plainPool: object | undefined;
 /** True if such a request is needed, and would go where the program's `fetch` goes. */
 export function needsNodeHttp(url: string, isLasting: boolean): boolean {
   const { process, Deno } = runtime;
-  const { bun, undici = "" } = process.versions;
   const isSecure = /^https/i.test(url);
   if (!isRuntimeFetch()) return false;
-  // Before Bun 1.4, `node:http` is built on `fetch`.
-  if (bun) return !OLD_BUN.test(bun) && isDirect(url);
+  if (process.versions.bun) return isDirect(url);
   // Only a lasting request is worth a handshake of its own.
   if (Deno) return (!isSecure || isLasting) && isDirect(url);
-  // From version 8, undici prefers HTTP/2.
-  return isSecure && parseInt(undici) >= 8 && isPlain();
+  // Node's `fetch` prefers HTTP/2.
+  return isSecure && isPlain();
 }
 
 /** False if the `fetch` of Bun or Deno may use a proxy for this URL. */

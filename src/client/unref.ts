@@ -2,7 +2,7 @@
 // through the runtime. Where it cannot, the request is an ordinary one, and `lifetimes.ts` lets the process exit.
 import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep, unrefTimer } from "./clock.ts";
-import { callFetch, LOOPBACK, OLD_BUN, UNREF } from "./call-fetch.ts";
+import { callFetch, LOOPBACK, UNREF } from "./call-fetch.ts";
 import { avoidingIdle } from "./idle-connections.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
 
@@ -13,7 +13,7 @@ interface Socket {
 type OnSent = (sent: { request: { path: string }; socket: Socket }) => void;
 type Channels = Record<"subscribe" | "unsubscribe", (name: string, listener: OnSent) => void>;
 interface Runtime {
-  process?: { getBuiltinModule?(name: string): unknown; versions?: { bun?: string } };
+  process?: { getBuiltinModule?(name: string): unknown };
 }
 
 const SENT = "undici:client:sendHeaders";
@@ -53,8 +53,7 @@ export const unrefFetch =
     const channels = process.getBuiltinModule("diagnostics_channel") as Channels;
     const unref = (socket: Socket): void => {
       socket.unref?.();
-      // Before version 1.4, Bun only imitates a socket.
-      holds?.(OLD_BUN.test(`${process.versions?.bun}`));
+      holds?.(false);
     };
     const onSent: OnSent = ({ request, socket }) => {
       // With HTTP/2, other requests share the socket. Otherwise undici references it again for the next one.

@@ -13,7 +13,7 @@ const [address, scenario] = process.argv.slice(2) as [string, Scenario];
 const UNKNOWN = /the write may have happened/;
 const LOST_REPLY: Plan = { nth: 0, moment: "after the write" };
 
-// An old Bun has one pool for both, and a command never fills it with `fetch`.
+// A command never uses the pool of `fetch`.
 const send = scenario === "commands" || scenario === "a migration" ? cliFetch({}) : undefined;
 const client = createClient({ address, fetch: send });
 const { kv } = client;
@@ -135,8 +135,7 @@ const SCENARIOS: Record<Scenario, () => Promise<void>> = {
 
   async "behind a redirect"() {
     const wrapper = (url: string, init: RequestInit): Promise<Response> => fetch(url, init);
-    // This Deno repeats a text even on a new connection.
-    for (const own of process.versions.deno === "2.8.0" ? [undefined] : [undefined, wrapper])
+    for (const own of [undefined, wrapper])
       for (const steps of ["307", "307/308", "400", "403", "406", "501"]) {
         const behind = createClient({ address: `${address}/${steps}`, fetch: own }).kv;
         if (+steps >= 400) assert.equal(await behind.delete("n"), true);
@@ -163,11 +162,10 @@ const SCENARIOS: Record<Scenario, () => Promise<void>> = {
       await failsOnce(() => own.increment("n"));
       await failsOnce(() => own.take("n"));
       await failsOnce(() => own.put("n", "1", { cas: 0, ttlMs: 1000 }));
-      // This Deno repeats a text even on a new connection.
-      if (process.versions.deno !== "2.8.0") await failsOnce(() => own.put("n", "1"));
+      await failsOnce(() => own.put("n", "1"));
     }
     const careless = createClient({ address, fetch: (url, init) => builtIn(new Request(url, init)) });
-    if (!/^1\.[0-3]\./.test(`${process.versions.bun}`)) await failsOnce(() => careless.kv.increment("n"));
+    await failsOnce(() => careless.kv.increment("n"));
     assert.deepEqual(bodies, ["text", "text"]);
   },
 

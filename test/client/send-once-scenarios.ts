@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
-import { childEnvironment } from "../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, type RuntimeName } from "../system/conformance/agent-process.ts";
 import { breakingProxy } from "./breaking-proxy.ts";
 
 const CHILD = fileURLToPath(new URL("send-once-child.ts", import.meta.url));
@@ -23,19 +23,14 @@ const SCENARIOS = [
 
 export type Scenario = (typeof SCENARIOS)[number];
 
-/** @param command returns the words that run a file */
-export function testSendOnce(
-  runtime: string,
-  command: () => string[] | Promise<string[]>,
-  except: Scenario[] = [],
-): void {
-  for (const scenario of SCENARIOS.filter((each) => !except.includes(each)))
+export function testSendOnce(runtime: RuntimeName): void {
+  for (const scenario of SCENARIOS)
     test(`on ${runtime}, a write is sent once: ${scenario}`, async (t) => {
       const agent = await startTestAgent({ fetch: () => new Response() });
       t.after(() => agent.close());
       const proxy = await breakingProxy(agent);
       t.after(() => proxy.close());
-      const [program, ...words] = await command();
+      const [program, ...words] = runtimeCommand(runtime);
       const options = { env: childEnvironment(), timeout: 120_000 };
       await promisify(execFile)(program!, [...words, CHILD, proxy.address, scenario], options);
     });

@@ -48,7 +48,7 @@ export function cliFetch(options: CliTransportOptions, secure?: Promise<Open>): 
     for (let left = REDIRECTS_MAX; ; left--) {
       const message = await send(open, url, settings, init);
       const isZipped = zips && message.headers["content-encoding"] === "gzip";
-      const response = new LightResponse(message, isZipped ? await unzipped(message) : message);
+      const response = new LightResponse(message, isZipped ? unzipped(message) : message);
       const location = response.headers.get("location");
       if (location === null || !REDIRECTS.has(response.status) || !URL.canParse(location, url)) return response;
       const next = new URL(location, url);
@@ -68,8 +68,8 @@ export function cliFetch(options: CliTransportOptions, secure?: Promise<Open>): 
 }
 
 /** The result fails if the message does. */
-async function unzipped(message: IncomingMessage): Promise<Readable> {
-  const { createGunzip } = process.getBuiltinModule?.("node:zlib") ?? (await import("node:zlib"));
+function unzipped(message: IncomingMessage): Readable {
+  const { createGunzip } = process.getBuiltinModule("node:zlib");
   return pipeline(message, createGunzip(), () => {});
 }
 
@@ -85,7 +85,7 @@ let directPool: Agent | undefined;
 
 /** A runtime's default pool may use the environment's proxy even for the local agent, and so show it the token. */
 async function openPlain(): Promise<Open> {
-  const http = process.getBuiltinModule?.("node:http") ?? (await import("node:http"));
+  const http = process.getBuiltinModule("node:http");
   const { env } = process;
   if (!(env["HTTP_PROXY"] || env["http_proxy"] || env["ALL_PROXY"] || env["all_proxy"])) return http.request;
   const { isDirect, NO_RUNTIME_PROXY } = await import("../checks/proxy-environment.ts");

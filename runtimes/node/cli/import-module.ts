@@ -20,7 +20,7 @@ export async function importModule(path: string): Promise<Record<string, unknown
     const { code, message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
     if (code === "ERR_UNKNOWN_FILE_EXTENSION" && /"\.m?ts"/.test(message))
       throw new Error(
-        `Node ${process.versions.node} does not run TypeScript here: use Node 22.18 or later, Bun or Deno, or write the file as .mjs`,
+        "Node does not run TypeScript here: start it without --no-strip-types, or write the file as .mjs",
         { cause: error },
       );
     if (/^Unexpected token 'export'|^Cannot use import statement outside/.test(message))

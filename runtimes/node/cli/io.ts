@@ -29,8 +29,8 @@ const SIGNALS: readonly CliSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
 
 /** @param args the arguments after the program name */
 export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgent: CliIo["runAgent"]): CliIo {
-  // Loaded on first use, since few commands hash. Bun 1.2.0 has no getBuiltinModule.
-  nativeHash.sha256 ??= () => process.getBuiltinModule?.("node:crypto").createHash("sha256");
+  // Loaded on first use, since few commands hash.
+  nativeHash.sha256 ??= () => process.getBuiltinModule("node:crypto").createHash("sha256");
   const { stdout, stderr } = outputs();
   return {
     ...connectionIo(),

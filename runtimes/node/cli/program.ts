@@ -12,7 +12,6 @@ export async function run(args: readonly string[], load: () => Promise<{ runtime
   disarmDebugSignal();
   const version = { version: VERSION, revision: COMMIT, buildDate: "" };
   const io = nodeCliIo(args, version, async (words, backup) => {
-    // One after the other: Deno 2.8.0 fails to resolve `node:` modules in two imports at once.
     const { runAgent } = await import("../run-agent.ts");
     const { runtime } = await load();
     return runAgent(words, runtime, backup);

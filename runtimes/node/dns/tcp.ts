@@ -36,7 +36,6 @@ export async function listenDnsTcp(
   tls?: TlsAcceptor,
 ): Promise<DnsListener> {
   const open = new Set<DnsConnection>();
-  // Bun 1.4.0 does not call a listener given to `createServer` for a socket that is handed over after its handshake.
   const server = createServer({ noDelay: true, allowHalfOpen: true }).on("connection", (socket) => {
     if (socket.destroyed) return;
     const connection = new DnsConnection(socket, addressOf(socket), handle, options);

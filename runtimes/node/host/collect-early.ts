@@ -42,8 +42,7 @@ export function clientHeapWatch(usage: () => Usage, collect: () => void): () => 
 
 /** Returns a function to call periodically. It is only for Bun, and for an agent that has its process to itself. */
 export function earlyCollector(isServer: boolean): () => void {
-  // Bun 1.2.0 has no getBuiltinModule.
-  const jsc = process.getBuiltinModule?.("bun:jsc") as { gcAndSweep(): void } | undefined;
+  const jsc = process.getBuiltinModule("bun:jsc") as { gcAndSweep(): void } | undefined;
   if (jsc === undefined) return () => {};
   const look = (isServer ? bufferWatch : clientHeapWatch)(process.memoryUsage, jsc.gcAndSweep);
   return () => void ifAvailable(look);

@@ -17,14 +17,9 @@ const GROWTH = "heap-growing-percent";
 const YOUNG_GROWTH = "semi-space-growth-factor";
 const COUNTS_BUFFERS = "external-memory-accounted-in-global-limit";
 const BUFFER_GROWTH = "external-memory-max-growing-factor";
-const YOUNG_BUFFERS = "scavenger-max-new-space-capacity-mb";
 
-/** V8 prints an error for a flag that it does not know, so each version is tried: those of Node 22, 24 and 26. */
-const KNOWN: ReadonlyMap<string, readonly string[]> = new Map([
-  ["12.4", [GROWTH, YOUNG_GROWTH]],
-  ["13.6", [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS, YOUNG_BUFFERS]],
-  ["14.6", [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS, BUFFER_GROWTH]],
-]);
+/** V8 prints an error for a flag that it does not know, so they are set only on this version, which is Node 26's. */
+const TRIED_V8 = "14.6.";
 
 /** In bytes. */
 export interface HeapSizes {
@@ -38,7 +33,8 @@ export interface HeapSizes {
 /** The flags that may be set on this version of V8. @param given the operator's own flags, which win */
 export function tunableFlags(v8: string, given: string): string[] {
   const own = given.replaceAll("_", "-").replaceAll("semi-space-size", YOUNG_GROWTH);
-  return (KNOWN.get(v8.split(".", 2).join(".")) ?? []).filter((name) => !own.includes(name));
+  if (!v8.startsWith(TRIED_V8)) return [];
+  return [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS, BUFFER_GROWTH].filter((name) => !own.includes(name));
 }
 
 /** The value of each flag. @param sinceFullMs the time since the last full collection */
@@ -63,7 +59,5 @@ export function collectorFlags(
     [YOUNG_GROWTH]: young >= youngBytes ? 1 : 2,
     // Values may far exceed the heap's limit. If they counted then, V8 would collect all the time.
     [COUNTS_BUFFERS]: objects + buffers < limit,
-    // A young collection then frees dead buffers after 16 MiB, or 8, instead of 128.
-    [YOUNG_BUFFERS]: roomBytes < 16 * MIB ? 2 : 4,
   };
 }

@@ -6,7 +6,7 @@ import type { HeapUse } from "../../../src/platform.ts";
 import { cacheBytesFor } from "../../../src/util/memory-budget.ts";
 import { mayReadProc, memoryLimit, runtimeLimit } from "./memory-limit.ts";
 import { ifAvailable } from "./system-answers.ts";
-import { IGNORES_V8_FLAGS_IN_NODE_OPTIONS, LACKS_V8_HEAP, v8Version } from "../workarounds.ts";
+import { IGNORES_V8_FLAGS_IN_NODE_OPTIONS, LACKS_V8_HEAP } from "../workarounds.ts";
 
 /** The heap usage that triggers the warning. From 80%, V8 may give up. */
 const HEAP_LEVELS = [0.7];
@@ -20,8 +20,6 @@ const FLAGS_VARIABLE = IGNORES_V8_FLAGS_IN_NODE_OPTIONS ? "DENO_V8_FLAGS" : "NOD
 
 /** What decides how V8 divides its heap. */
 export interface HeapSetting {
-  /** V8's version. */
-  readonly v8: string;
   readonly memoryBytes: number;
   /** The process's flags. Of two with the same name, the later wins. */
   readonly flags: string;
@@ -31,16 +29,14 @@ export interface HeapSetting {
  * The limit of the old generation, which is the one that fills up. V8 reports only `wholeBytes`, which includes three
  * semi-spaces for the young generation.
  */
-export function oldGenerationBytes(wholeBytes: number, { v8, memoryBytes, flags }: HeapSetting): number {
+export function oldGenerationBytes(wholeBytes: number, { memoryBytes, flags }: HeapSetting): number {
   const given = (name: string): number => {
     const found = [...flags.replaceAll("_", "-").matchAll(new RegExp(`-max-${name}-size[= ](\\d+)`, "g"))];
     return Number(found.at(-1)?.[1] ?? 0) * MIB;
   };
   if (given("old-space") > 0 && given("old-space") < wholeBytes) return given("old-space");
-  // By default a semi-space is a share of the first 4 GiB of memory, which differs between Node 22, 24 and 26.
-  const major = Number.parseInt(v8);
-  const share = major < 13 ? 256 : major === 13 ? 64 : 128;
-  const young = 3 * (given("semi-space") || Math.min(memoryBytes, 4096 * MIB) / share);
+  // By default a semi-space is a 128th of the first 4 GiB of memory.
+  const young = 3 * (given("semi-space") || Math.min(memoryBytes, 4096 * MIB) / 128);
   // If V8 divides a given total by itself, the young generation gets at most 3 parts in 35.
   return given("heap") > 0 || young >= wholeBytes ? (wholeBytes * 32) / 35 : wholeBytes - young;
 }
@@ -51,7 +47,7 @@ function oldGeneration(): HeapUse {
   const flags = [ifAvailable(() => process.env[FLAGS_VARIABLE]), ...process.execArgv].join(" ");
   return {
     used: young.reduce((used, space) => used - space.space_used_size, all),
-    limit: oldGenerationBytes(whole, { v8: v8Version(), memoryBytes: runtimeLimit(), flags }),
+    limit: oldGenerationBytes(whole, { memoryBytes: runtimeLimit(), flags }),
   };
 }
 

@@ -10,7 +10,7 @@ const WORK_MS = 30;
 const BUSY_SHARE = 0.1;
 
 function processCpuMs(): number {
-  // Old versions of Deno report zeros.
+  // Where the runtime does not tell, the process counts as busy.
   const { user = 0, system = 0 } = ifAvailable(() => process.cpuUsage()) ?? {};
   return (user + system) / 1000 || performance.now();
 }

@@ -71,7 +71,7 @@ function trustOnNode(server: URL): Partial<NativeOptions> {
   // The first use of this global creates the default dispatcher.
   void WebSocket;
   const globals = globalThis as unknown as Record<symbol, object | undefined>;
-  const usual = globals[Symbol.for("undici.globalDispatcher.2")] ?? globals[Symbol.for("undici.globalDispatcher.1")];
+  const usual = globals[Symbol.for("undici.globalDispatcher.2")];
   if (usual?.constructor.name !== "Agent") return {};
   const connect = (_to: unknown, done: (error: Error | null, socket?: unknown) => void): void =>
     void inTime((late) => connectToUrl(server, {}, process.env, late)).then((socket) => done(null, socket), done);

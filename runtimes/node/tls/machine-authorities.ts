@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-// Old runtimes lack `getCACertificates`. Importing it by name would stop every command there.
+// A named import would be a SyntaxError on an old runtime, before that is told to upgrade.
 import nodeTls from "node:tls";
 import type { EnvironmentVariables } from "../checks/proxy-environment.ts";
 import { HAS_OWN_CA_VARIABLE } from "../workarounds.ts";
@@ -31,7 +31,7 @@ function readMachineRoots(env: EnvironmentVariables): X509Certificate[] {
   // macOS and Windows keep their store outside the file system.
   const hasKeychain = process.platform === "darwin" || process.platform === "win32";
   const texts = [
-    ...(nodeTls.getCACertificates?.() ?? nodeTls.rootCertificates),
+    ...nodeTls.getCACertificates(),
     ...(hasKeychain ? orNone(() => nodeTls.getCACertificates("system")) : []),
     bundle ?? "",
     ...[...files, env["NODE_EXTRA_CA_CERTS"], HAS_OWN_CA_VARIABLE ? env["DENO_CERT"] : ""].map(textOf),

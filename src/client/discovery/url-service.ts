@@ -21,7 +21,7 @@ export interface UrlServiceOptions
 export type SendUrl = (service: ServiceRegistration, options: RequestOptions) => Promise<unknown>;
 
 /**
- * The agent decides who checks the URL. Consul and agents of 0.7.0 ignore the parameter, and check it themselves.
+ * The agent decides who checks the URL. Consul ignores the parameter, and checks it itself.
  * @param hasOthers an agent's route goes only to the first address, so any other may take it for the servers first.
  */
 export const sendUrl =

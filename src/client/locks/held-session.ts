@@ -61,7 +61,7 @@ async function create(
   }
 }
 
-/** Like `create`. Consul and agents of 0.7.0 refuse a short TTL, but make an ordinary session with a longer one. */
+/** Like `create`. Consul refuses a short TTL, but makes an ordinary session with a longer one. */
 async function createStrict(...args: Parameters<typeof create>): Promise<string> {
   const [sessions, , sleep, stop, limitMs] = args;
   const unsupported = (): Error => new ClientError(400, NOT_STRICT, NOT_STRICT);

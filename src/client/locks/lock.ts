@@ -52,7 +52,7 @@ export interface LockOptions extends Optional<Timing> {
   sessionTtlMs?: number;
   /**
    * Replaces a dead holder within this time, from 2,000 to 60,000. The lock then survives an outage of only about half
-   * as long. It takes the place of `sessionTtlMs`. Consul and older agents cannot do that, and the call throws.
+   * as long. It takes the place of `sessionTtlMs`. Consul cannot do that, and the call throws.
    */
   takeoverMs?: number;
   /** Node checks whose failure releases the lock. Default: `serfHealth`, or none with `addresses` or `takeoverMs`. */

@@ -17,7 +17,7 @@ const DAMAGED = "the stream is damaged: a proxy may have changed its bytes";
 /** True for the error of `unpacked`. */
 export const isDamagedFrame = (error: unknown): boolean => error instanceof ClientError && error.message === DAMAGED;
 
-/** False before Bun 1.3.3, and in the edge runtime of Next.js, whose class only throws. */
+/** False in the edge runtime of Next.js, whose class only throws. */
 export const canUnpack = (): boolean => "DecompressionStream" in globalThis && !("EdgeRuntime" in globalThis);
 
 /** Yields the bytes of the stream's text. @throws ClientError with status 200 if a frame is damaged or too large */

@@ -75,10 +75,16 @@ test("git ignores the folders and files with secrets that the manual's commands 
   );
 });
 
+const ARCHIVE_FILES = [
+  "scripts/archive.ts",
+  "scripts/build-commit.ts",
+  "scripts/setup.mjs",
+  "src/client/old-runtime.mjs",
+];
+
 test("the build for `new worker` announces each step before it runs", async () => {
   const clone = join(folder.path, "steps");
-  for (const name of ["archive.ts", "build-commit.ts", "setup.mjs"])
-    cpSync(join(root, "scripts", name), join(clone, "scripts", name));
+  for (const path of ARCHIVE_FILES) cpSync(join(root, path), join(clone, path));
   mkdirSync(join(clone, "node_modules"));
   const build = "node scripts/page.ts && node scripts/missing.ts";
   writeFileSync(join(clone, "package.json"), JSON.stringify({ type: "module", scripts: { build } }));
@@ -91,8 +97,7 @@ test("the build for `new worker` announces each step before it runs", async () =
 
 test("the build for `new worker` says what it downloads, and that a long step is still running", async () => {
   const clone = join(folder.path, "slow");
-  for (const name of ["archive.ts", "build-commit.ts", "setup.mjs"])
-    cpSync(join(root, "scripts", name), join(clone, "scripts", name));
+  for (const path of ARCHIVE_FILES) cpSync(join(root, path), join(clone, path));
   writeFileSync(join(clone, "package.json"), JSON.stringify({ type: "module", dependencies: { tool: "1" } }));
   writeFileSync(join(clone, "package-lock.json"), '{ "packages": { "node_modules/tool": { "version": "1.0.0" } } }');
   // The installer fails as soon as the reminder has been printed.

@@ -10,7 +10,7 @@ import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
 import { honoVersionTests } from "./hono-versions.ts";
-import { oldestRuntimeTests } from "./promised-runtimes.ts";
+import { oldRuntimeTests } from "./refused-runtimes.ts";
 import { routingTests } from "./routing-entry.ts";
 import { releasedTypesTest } from "./released-types.ts";
 import { workerProjectTests } from "./worker-project.ts";
@@ -34,7 +34,7 @@ describe("package", () => {
   appEntryTests(() => built);
   honoVersionTests(() => built);
   releasedTypesTest(() => built);
-  oldestRuntimeTests(() => built);
+  oldRuntimeTests(() => built);
   routingTests(() => built);
   workerProjectTests(() => built);
 

@@ -19,6 +19,6 @@ test("a Node without TypeScript, and a CommonJS package, get advice", (t) => {
     writeFileSync(join(dir, "package.json"), JSON.stringify({ type }));
     return execFileSync(process.execPath, [...flags, "main.mjs"], { cwd: dir, encoding: "utf8", stdio: "pipe" });
   };
-  assert.match(run("module", "--no-experimental-strip-types"), /use Node 22.18 or later, Bun or Deno/);
+  assert.match(run("module", "--no-experimental-strip-types"), /without --no-strip-types, or write the file as \.mjs/);
   assert.match(run("commonjs"), /change its extension to \.mts/);
 });

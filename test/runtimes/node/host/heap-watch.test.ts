@@ -37,27 +37,18 @@ test("the agent warns once when values outside the heap fill its machine", () =>
 
 test("the heap's limit leaves out the young generation, whose size depends on V8, the machine and the flags", () => {
   const MIB = 1024 * 1024;
-  // V8's version, the machine's memory, the flags, the limit that V8 reports, and that of the old generation.
-  for (const [v8, memory, flags, whole, old] of [
-    ["12.4", 24_000, "--max-old-space-size=64", 112, 64],
-    ["13.6", 24_000, "--max-old-space-size=64", 256, 64],
-    ["14.6", 24_000, "--max-old-space-size=64", 160, 64],
-    ["14.6", 24_000, "--max-old-space-size=4096 --max_old_space_size 64", 160, 64],
-    ["12.4", 24_000, "", 4144, 4096],
-    ["13.6", 24_000, "", 4288, 4096],
-    ["14.6", 24_000, "", 4192, 4096],
-    ["13.6", 1024, "", 560, 512],
-    ["14.6", 2048, "", 1072, 1024],
-    ["13.6", 24_000, "--max-semi-space-size=4", 268, 256],
-    ["13.6", 24_000, "--max-heap-size=350", 350, 320],
+  // The machine's memory, the flags, the limit that V8 reports, and that of the old generation.
+  for (const [memory, flags, whole, old] of [
+    [24_000, "--max-old-space-size=64", 160, 64],
+    [24_000, "--max-old-space-size=4096 --max_old_space_size 64", 160, 64],
+    [24_000, "", 4192, 4096],
+    [2048, "", 1072, 1024],
+    [24_000, "--max-semi-space-size=4", 268, 256],
+    [24_000, "--max-heap-size=350", 350, 320],
     // Deno does not show the flags of its command line.
-    ["15.0", 24_000, "", 160, 64],
+    [24_000, "", 160, 64],
   ] as const)
-    assert.equal(
-      oldGenerationBytes(whole * MIB, { v8, memoryBytes: memory * MIB, flags }) / MIB,
-      old,
-      `${v8} ${flags}`,
-    );
+    assert.equal(oldGenerationBytes(whole * MIB, { memoryBytes: memory * MIB, flags }) / MIB, old, flags);
 });
 
 test("the pages of the program's file do not count as used memory", () => {

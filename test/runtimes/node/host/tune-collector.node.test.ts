@@ -38,9 +38,11 @@ test("many values get a quarter as much garbage, and do not count against a smal
 });
 
 test("no flag is set on an untried version, or in place of the operator's", () => {
-  assert.deepEqual(tunableFlags("13.60.1", ""), []);
-  assert.deepEqual(tunableFlags("12.4.254", "--heap_growing_percent=50"), ["semi-space-growth-factor"]);
-  assert.deepEqual(tunableFlags("12.4.254", "--max-semi-space-size=64"), ["heap-growing-percent"]);
+  assert.deepEqual(tunableFlags("14.60.1", ""), []);
+  const leftOut = (given: string) =>
+    tunableFlags("14.6.202", "").filter((name) => !tunableFlags("14.6.202", given).includes(name));
+  assert.deepEqual(leftOut("--heap_growing_percent=50"), ["heap-growing-percent"]);
+  assert.deepEqual(leftOut("--max-semi-space-size=64"), ["semi-space-growth-factor"]);
 });
 
 test("the heap gets less room only while it is calm on a small machine", () => {
