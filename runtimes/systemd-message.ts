@@ -3,13 +3,15 @@ import { sendUnixDatagram } from "./unix-datagram.ts";
 
 /**
  * Sends READY=1 if systemd expects it.
+ * @param path the result of `takeNotifySocket`
  * @returns the reason for a failure; null if the message was sent or is not expected
  */
-export function sendReady(): string | null {
-  const path = takeNotifySocket();
+export function sendReady(path: string): string | null {
   if (path === "") return null;
-  const another = anotherMain();
-  if (another !== null) return another;
+  // systemd normally ignores all but the service's main process.
+  const { SYSTEMD_EXEC_PID: main } = process.env;
+  if (main !== undefined && main !== String(process.pid))
+    return `the unit starts process ${main}, which started this one: let it start the agent itself, without npm or a shell`;
   try {
     return sendUnixDatagram(path, Buffer.from("READY=1"), "block") ? null : `nothing can be sent to ${path}`;
   } catch (error) {
@@ -22,14 +24,4 @@ export function takeNotifySocket(): string {
   const { NOTIFY_SOCKET: path = "" } = process.env;
   delete process.env.NOTIFY_SOCKET;
   return path;
-}
-
-/**
- * Returns an explanation if this is known not to be the service's main process, otherwise null. systemd normally
- * ignores messages from other processes.
- */
-export function anotherMain(): string | null {
-  const { SYSTEMD_EXEC_PID: main } = process.env;
-  if (main === undefined || main === String(process.pid)) return null;
-  return `the unit starts process ${main}, which started this one: let it start the agent itself, without npm or a shell`;
 }

@@ -63,8 +63,6 @@ export interface Runtime {
   listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener>;
   httpPeers(): Peers;
   listenDns(handle: DnsPacketHandler, options: CallListenerOptions): Promise<{ port: number; close(): Promise<void> }>;
-  /** Tells systemd that the API is ready, if systemd is waiting. @returns the reason for a failure, or null */
-  tellReady(): string | null;
 }
 export type DnsPacketHandler = (
   packet: Uint8Array,

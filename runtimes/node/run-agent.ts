@@ -8,6 +8,7 @@ import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { OperationalError, refused } from "../../src/types/error.ts";
 import { whenShellEnds } from "../exit-with-npm.ts";
+import { sendReady, takeNotifySocket } from "../systemd-message.ts";
 import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
@@ -40,6 +41,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   const given = backupStore === undefined ? withLocalConfig(parsed, process.env) : parsed;
   const dataDir = backupStore === undefined ? imageDataDir(given, process.env, readConfig) : null;
   if (dataDir !== null) return runAgent([`-data-dir=${dataDir}`, ...args], runtime);
+  const notifySocket = takeNotifySocket();
   // `backup open` is a command with output of its own.
   if (backupStore === undefined) takeOverOutput();
   const configured = await configure(given, backupStore !== undefined);
@@ -75,7 +77,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     stopHandling = handleSignals(instance, running, end);
     // ../package/load-script.ts saves the compiled code now. V8 would reject code saved after a change of its flags.
     (process as NodeJS.EventEmitter).emit("proconsul:started");
-    const mute = runtime.tellReady();
+    const mute = sendReady(notifySocket);
     if (mute !== null)
       running.agent.log.warn(
         `cannot notify systemd, which will stop this agent: set Type=exec in the [Service] section of its unit`,

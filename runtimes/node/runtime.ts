@@ -3,7 +3,6 @@ import type { Runtime } from "./agent-instance.ts";
 import { listenDns } from "./dns.ts";
 import { listenHttp } from "./http.ts";
 import { httpPeers, listenPeers } from "./peers.ts";
-import { tellReady } from "./host/systemd-notify.ts";
 
 /** What an agent listens and calls with. */
-export const runtime: Runtime = { name: "node", listenHttp, listenPeers, httpPeers, listenDns, tellReady };
+export const runtime: Runtime = { name: "node", listenHttp, listenPeers, httpPeers, listenDns };

@@ -4,7 +4,6 @@ import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { exitWith, outputs } from "../node/cli/command-output.ts";
 import { disarmDebugSignal } from "../node/cli/debug-signal.ts";
-import { startSecond } from "../node/host/systemd-notify.ts";
 
 /**
  * Runs an agent, then exits the process.
@@ -16,7 +15,6 @@ export async function run(words: readonly string[], explain: () => Promise<void>
   if ("error" in parsed || parsed.values.args.length > 0) return explain();
   disarmDebugSignal();
   const isDeno = process.versions.deno !== undefined;
-  if (!isDeno && startSecond()) return;
   // From here on, a closed pipe does not end the process.
   const { stderr } = outputs();
   const { runAgent } = await import("../node/run-agent.ts");

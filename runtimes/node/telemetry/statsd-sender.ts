@@ -4,7 +4,8 @@ import { connect, type NetConnectOpts } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { StatsdAddress } from "../../../src/config/config-types.ts";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
-import { hasUnixDatagrams, sendUnixDatagram } from "../../unix-datagram.ts";
+import { messageOf } from "../../../src/util/error-reason.ts";
+import { sendUnixDatagram } from "../../unix-datagram.ts";
 import { checkLookup } from "../checks/check-lookup.ts";
 import { sendDatagram, withUdpSocket } from "../sockets/udp-socket.ts";
 
@@ -56,19 +57,24 @@ async function sendUnix(
     try {
       return await sendStream({ path }, packets.flatMap(withLength), signal);
     } catch (error) {
-      // Only Node says reliably that the socket has the other type.
-      const mayTakeDatagrams = hasUnixDatagrams || (error as NodeJS.ErrnoException).code === "EPROTOTYPE";
-      if (network === "unixstream" || !mayTakeDatagrams) throw error;
+      const takesDatagrams = (error as NodeJS.ErrnoException).code === "EPROTOTYPE";
+      if (network === "unixstream" || !takesDatagrams) throw error;
     }
   }
-  if (!hasUnixDatagrams)
-    throw new Error("Unix datagram sockets need Bun or Deno on Linux: use UDP, or Datadog's dogstatsd_stream_socket");
   for (const packet of packets) {
     signal.throwIfAborted();
-    for (let attempt = 1; !sendUnixDatagram(path, packet, "fail"); attempt++) {
+    for (let attempt = 1; !isTaken(path, packet); attempt++) {
       if (attempt === UNIX_ATTEMPTS) throw new Error(`the socket ${path} is missing, full or not writable`);
       await pause(UNIX_RETRY_MS);
     }
+  }
+}
+
+function isTaken(path: string, packet: Buffer): boolean {
+  try {
+    return sendUnixDatagram(path, packet, "fail");
+  } catch (error) {
+    throw new Error(`${messageOf(error)}. Otherwise use UDP, or Datadog's dogstatsd_stream_socket`, { cause: error });
   }
 }
 

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { hostUsage } from "../../../runtimes/node/host/usage.ts";
 import { sendStatsd } from "../../../runtimes/node/telemetry/statsd-sender.ts";
-import { hasUnixDatagrams } from "../../../runtimes/unix-datagram.ts";
 import type { StatsdAddress } from "../../../src/config/config-types.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 
@@ -50,7 +49,7 @@ for (const network of ["tcp", "unix"] as const)
     await assert.rejects(send(address));
   });
 
-test("statsd over Unix datagrams never blocks on a full socket (on Node, an error suggests an alternative)", async () => {
+test("statsd over Unix datagrams never blocks on a full socket", async () => {
   const address = { network: "unix", path: join(dir.path, "datagrams") } as const;
   const program = `import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1]); print("ready")
@@ -60,7 +59,6 @@ print(len(s.recv(9000))); sys.stdin.read()`;
   receiver.stdout.on("data", (chunk) => (output += chunk));
   try {
     await eventually("the receiver", () => output.includes("ready"));
-    if (!hasUnixDatagrams) return await assert.rejects(send(address), /use UDP/);
     await send(address);
     await eventually("the datagram", () => output.includes(String(ALL.length)));
     await assert.rejects(send(address, Array(1100).fill("x".repeat(4100))), /missing, full/);

@@ -12,8 +12,7 @@ import { freePorts } from "../../../support/ports.ts";
 import { childEnvironment, RUNTIMES, runtimeCommand, toolCommand } from "../../../system/conformance/agent-process.ts";
 
 const manager = fileURLToPath(new URL("service-manager.py", import.meta.url));
-const lacking = ["python3", "systemd-notify"].filter((name) => spawnSync(name, ["--version"]).status !== 0);
-const skip = lacking.length > 0 && `not on this machine: ${lacking.join(", ")}`;
+const skip = spawnSync("python3", ["--version"]).status !== 0 && "not on this machine: python3";
 
 async function agentWords(): Promise<{ http: string; words: string[] }> {
   const [http, server, serf] = await freePorts(3);
@@ -32,8 +31,9 @@ describe("systemd", { concurrency: 2 }, () => {
         const address = `${http}/v1/agent/self`;
         const child = spawn("python3", [manager, socket, address, ...toolCommand(runtime), ...words], {
           env: childEnvironment(),
-          stdio: ["pipe", "pipe", "inherit"],
         });
+        let errors = "";
+        child.stderr.on("data", (chunk: Buffer) => (errors += chunk.toString()));
         const said: Record<string, unknown>[] = [];
         createInterface({ input: child.stdout }).on("line", (line) => {
           if (line.startsWith("{")) said.push(JSON.parse(line) as Record<string, unknown>);
@@ -42,11 +42,12 @@ describe("systemd", { concurrency: 2 }, () => {
         try {
           await eventually("it is ready", () => said.length > 0);
           const { main, ...ready } = said[0] as { main: number };
-          assert.deepEqual(ready, { ready: true, isOwnChild: true, status: 200 });
+          assert.deepEqual(ready, { ready: true, status: 200 });
           assert.match(JSON.stringify(await (await fetch(address)).json()), /"Config"/);
           child.stdin.end();
           await closed;
           assert.deepEqual(said.slice(1), [{ ended: 0 }]);
+          assert.equal(errors, "", "the runtime warns of nothing");
           assert.throws(() => process.kill(main, 0), "the agent has ended");
         } finally {
           child.stdin.end();
@@ -56,9 +57,15 @@ describe("systemd", { concurrency: 2 }, () => {
 
   const started: Record<string, string> = { SYSTEMD_EXEC_PID: "1" };
   const mute = RUNTIMES.flatMap((runtime) => [
-    { runtime, why: "there is no socket", more: {}, said: /there is no socket|nothing can be sent/ },
+    { runtime, why: "there is no socket", more: {}, said: /nothing can be sent/ },
     { runtime, why: "the unit started another process", more: started, said: /the unit starts process 1,/ },
   ]);
+  mute.push({
+    runtime: "node",
+    why: "FFI is off",
+    more: { NODE_OPTIONS: "--no-experimental-ffi" },
+    said: /need node:ffi/,
+  });
   for (const { runtime, why, more, said } of mute)
     test(`systemd: on ${runtime}, when ${why}, the agent runs and says what the unit needs`, async () => {
       const folder = temporaryDir();
