@@ -28,14 +28,14 @@ function withoutIdleLimits(rules: ParsedPolicy, allowsByDefault: boolean): Parse
 
 /** Decides whether a `Need` is met. Immutable. */
 export class RuleSet {
-  /** 22 URL-safe characters. They are equal for equal merged rules and settings, on every agent and in every run. */
-  readonly fingerprint: string;
   /** The fingerprint covers the token's identities in all datacenters. */
   readonly coversIdentities: boolean;
   readonly keyRules: readonly Rule[];
   readonly #indexes = new Map<Resource, RuleIndex>();
   readonly #allowsByDefault: boolean;
   readonly #checksKeyList: boolean;
+  readonly #digest: Uint8Array;
+  #fingerprint: string | undefined;
 
   constructor(policies: readonly ParsedPolicy[], settings: RuleSettings, many: ManyIdentities | null = null) {
     this.coversIdentities = many !== null;
@@ -52,10 +52,15 @@ export class RuleSet {
       if (own.length > 0 || named !== undefined) this.#indexes.set(resource, new RuleIndex(own, named));
     }
     const effective = rules.map((rule) => [targetOf(rule), rule.disposition]);
-    const digest = sha256(
+    this.#digest = sha256(
       utf8(JSON.stringify([this.#allowsByDefault, this.#checksKeyList, effective]) + (many?.digest ?? "")),
     );
-    this.fingerprint = encodeBase64Url(digest.subarray(0, 16));
+  }
+
+  /** 22 URL-safe characters. They are equal for equal merged rules and settings, on every agent and in every run. */
+  get fingerprint(): string {
+    // Two sets are made while this module loads. An old Node cannot encode, and must get as far as the version check.
+    return (this.#fingerprint ??= encodeBase64Url(this.#digest.subarray(0, 16)));
   }
 
   /** What the rules and the default policy say, regardless of `enable_key_list_policy`. */

@@ -1,6 +1,7 @@
 // The size and free space of a disk. Alerts and `doctor` ask for them, and must go on while the disk is stalled.
 import type { StatsFs } from "node:fs";
-import { statfs } from "node:fs/promises";
+// On an old Deno, a named import would fail before the version check.
+import fs from "node:fs/promises";
 import { onDisk } from "./thread-pool.ts";
 
 const WAIT_MS_MAX = 1000;
@@ -15,7 +16,7 @@ export function diskSpace(directory: string): Promise<StatsFs | null> {
 function ask(directory: string): Promise<StatsFs | null> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => resolve(known.get(directory) ?? null), WAIT_MS_MAX);
-    onDisk(() => statfs(directory))
+    onDisk(() => fs.statfs(directory))
       .finally(() => {
         clearTimeout(timer);
         pending.delete(directory);
