@@ -36,7 +36,7 @@ const NODE_PACKAGE =
 /** How often a long step says that it is still running. Whole lines suit a log as well as a terminal. */
 const REMINDER_MS = 10_000;
 /** The tarballs that `lockedVersions` leads to, as measured for Linux on x86-64. */
-const DOWNLOADS = IS_NODE ? "TypeScript, esbuild and others: about 20 MB" : "Node, TypeScript and others: about 80 MB";
+const DOWNLOADS = IS_NODE ? "TypeScript, esbuild and others: about 35 MB" : "Node, TypeScript and others: about 95 MB";
 /** What each step of the build makes, by the name of its script. */
 const STEP_NAMES = new Map([
   ["clean", "an empty folder"],

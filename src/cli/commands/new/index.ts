@@ -21,7 +21,7 @@ DIR/infra, for "proconsul apply".
 
 The project gets a copy of the package that runs this command, in DIR/vendor.
 In a clone, that is built first, which may download the build's tools: about
-20 MB, or 80 MB on Bun and Deno.
+35 MB, or 95 MB on Bun and Deno.
 
     proconsul new worker my-datacenter`,
   flags: [
