@@ -1,6 +1,6 @@
-// Decodes base64 (RFC 4648) by the rules of Go's encoding/base64: line breaks are skipped, other white space is refused,
-// and errors give the byte offset. The engine's loose mode skips all white space and needs no padding, while its strict
-// mode refuses unused bits that Go accepts. So this uses the loose mode, and counts the bytes.
+// Decodes base64 (RFC 4648) by the rules of Go's encoding/base64: line breaks are skipped, other white space is
+// refused, and errors give the byte offset. The engine's loose mode skips all white space and needs no padding, while
+// its strict mode refuses unused bits that Go accepts. So this uses the loose mode, and counts the bytes.
 
 import { allocate } from "./byte-pool.ts";
 
