@@ -1,17 +1,11 @@
 // JSON with exact uint64s (bigints above 2^53) and bytes as base64. This is a tenth the size of util/json.ts, which
 // must also reproduce Go's syntax errors. The client parses only agent output and has to stay small.
 
-/** What ES2026 adds to `JSON`, which TypeScript 6 does not declare. */
-declare const JSON: typeof globalThis.JSON & {
-  parse(text: string, revive: (name: string, value: unknown, context: { source: string }) => unknown): unknown;
-  rawJSON(text: string): unknown;
-};
-
 /** @throws SyntaxError */
 export function parseJson(text: string): unknown {
   // A reviver is slow, and few replies need it.
   if (!/\d{16}/.test(text)) return JSON.parse(text);
-  return JSON.parse(text, (_: string, value: unknown, { source }: { source: string }) =>
+  return JSON.parse(text, (_, value: unknown, { source = "" }) =>
     typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value,
   );
 }
