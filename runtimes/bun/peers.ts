@@ -4,7 +4,7 @@ import { dial } from "../node/peers/dialler.ts";
 import { dialledPeers } from "../node/peers.ts";
 import type { StreamPeers } from "../peer-streams.ts";
 
-export { listenPeersOnSockets as listenPeers } from "../node/peers.ts";
+export { listenPeers } from "../node/peers.ts";
 
 /** Creates this runtime's transport for calls to other agents. */
 export const httpPeers = (): StreamPeers => dialledPeers(dial);

@@ -138,7 +138,6 @@ async function listenWith(
       if (over !== undefined) response.on("close", over);
       serve(serving, request, response);
     },
-    tls !== undefined,
   );
   // Otherwise `node:http` drops the requests of a client that has closed its sending side.
   Object.assign(server, { httpAllowHalfOpen: true });

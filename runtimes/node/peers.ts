@@ -60,10 +60,6 @@ export async function listenPeers(handle: PeerHandle, options: CallListenerOptio
   });
 }
 
-/** Like `listenPeers`, but `node:net` owns the port. Only then do Bun and Deno reveal its sockets. */
-export const listenPeersOnSockets: typeof listenPeers = (handle, options) =>
-  listenPeers(handle, { ...options, admit: options.admit ?? (() => true) });
-
 function serve(
   handle: PeerHandle,
   { refuses }: CallListenerOptions,

@@ -12,15 +12,12 @@ export class WebRequest implements HttpRequest {
   readonly #address: () => string;
   #remoteAddress: string | undefined;
 
-  /**
-   * @param address returns the client's address. It costs system calls, so it is called only when needed, and once.
-   * @param target the raw target, if the runtime provides it.
-   */
-  constructor(request: Request, address: () => string = () => "", target: string = targetOf(request.url)) {
+  /** @param address returns the client's address. It is called only when needed, and once. */
+  constructor(request: Request, address: () => string = () => "") {
     this.#request = request;
     this.method = request.method;
     this.#address = address;
-    this.target = target;
+    this.target = targetOf(request.url);
   }
 
   get remoteAddress(): string {

@@ -1,8 +1,9 @@
 // The heartbeats of a stream between agents, on a mocked clock, and the connections that a server needs.
 // Runner: own process
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer } from "node:http";
-import { Socket } from "node:net";
+import { connect, Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { openCallListener } from "../../runtimes/node/peers/listener.ts";
@@ -110,8 +111,11 @@ test("a port for calls has room for 5,000 agents with two connections each, and 
   // Only the limit sees these sockets, which need no descriptors.
   const server = createServer().removeAllListeners("connection");
   const listener = await openCallListener(server, { address: "127.0.0.1", port: 0 });
+  // A real connection shows which server owns the port.
+  connect(listener.port, "127.0.0.1").on("error", () => {});
+  const [{ server: port }] = await once(server, "connection");
   const sockets = Array.from({ length: 32_769 }, () => new Socket());
-  for (const socket of sockets) server.emit("connection", socket);
+  for (const socket of sockets) port.emit("connection", socket);
   const firstRefused = sockets.findIndex(({ destroyed }) => destroyed);
   await listener.close();
   assert.ok(firstRefused > 2 * 2 * 5000, `${firstRefused}`);

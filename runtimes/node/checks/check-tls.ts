@@ -3,17 +3,16 @@ import { constants } from "node:crypto";
 import { isIP } from "node:net";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import type { CheckTls } from "../../../src/check/spec.ts";
-import { LACKS_TLS_CLIENT_OPTIONS, OMITS_CURVE_P521 } from "../workarounds.ts";
+import { OMITS_CURVE_P521 } from "../workarounds.ts";
 
 /** Builds the options for one connection of a check. */
 export type CheckTlsOptions = (check: CheckTls, hostname: string) => ConnectionOptions;
 
 /**
  * Adds what Go's client takes and the runtimes do not: a server from before RFC 5746, and on Bun the curve P-521. Deno
- * has neither option.
+ * ignores such options.
  */
 export function withGoCompatibility(options: ConnectionOptions): ConnectionOptions {
-  if (LACKS_TLS_CLIENT_OPTIONS) return options;
   if (OMITS_CURVE_P521) return { ecdhCurve: "X25519MLKEM768:X25519:P-256:P-384:P-521", ...options };
   return { secureOptions: constants.SSL_OP_LEGACY_SERVER_CONNECT, ...options };
 }

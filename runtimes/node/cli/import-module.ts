@@ -1,21 +1,14 @@
 // Runs a user's module, which may be TypeScript.
 import { importUnbundled } from "../../import-unbundled.ts";
 import { builtin } from "../builtin.ts";
-import { IGNORES_QUERY_OF_FILE_URL } from "../workarounds.ts";
 
 /** Returns the module's exports. @throws Error from the module, or one that says why this runtime cannot load it. */
 export async function importModule(path: string): Promise<Record<string, unknown>> {
-  const [{ stat }, { resolve }, { pathToFileURL }] = await Promise.all([
-    builtin("fs/promises"),
-    builtin("path"),
-    builtin("url"),
-  ]);
+  const [{ stat }, { pathToFileURL }] = await Promise.all([builtin("fs/promises"), builtin("url")]);
   const { mtimeMs, size } = await stat(path);
-  // A runtime loads an address only once, but the file may change while a process runs. Bun heeds a query only in a
-  // path.
-  const address = IGNORES_QUERY_OF_FILE_URL ? resolve(path) : pathToFileURL(path).href;
+  // A runtime loads an address only once, but the file may change while a process runs.
   try {
-    return (await importUnbundled(`${address}?${mtimeMs}-${size}`)) as Record<string, unknown>;
+    return (await importUnbundled(`${pathToFileURL(path).href}?${mtimeMs}-${size}`)) as Record<string, unknown>;
   } catch (error) {
     const { code, message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
     if (code === "ERR_UNKNOWN_FILE_EXTENSION" && /"\.m?ts"/.test(message))

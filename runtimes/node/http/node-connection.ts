@@ -2,12 +2,11 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { connectionOf } from "../sockets/connection.ts";
-import { BUFFERS_UNREAD_BODIES, MISSES_TRUNCATED_BODIES } from "../workarounds.ts";
+import { MISSES_TRUNCATED_BODIES } from "../workarounds.ts";
 import type { PlainOptions } from "./fast-path.ts";
 import { isHeartbeat } from "./heartbeats.ts";
 import { write } from "./node-reply.ts";
 import { NodeRequest } from "./node-request.ts";
-import { pauseWhenFull } from "./stream-request.ts";
 
 /** Options shared by all connections of a listener. */
 export interface ServeOptions extends Pick<PlainOptions, "handle"> {
@@ -33,7 +32,6 @@ export function serve(options: ServeOptions, message: IncomingMessage, response:
   // The connection has had its last reply, so its requests must not run.
   if (socket.writableEnded) return void message.resume();
   if (MISSES_TRUNCATED_BODIES) closeIfCutShort(message);
-  if (BUFFERS_UNREAD_BODIES) pauseWhenFull(message);
   const before = socket[TURNS];
   if (before !== undefined && before.served !== null) {
     before.queue(() => serve(options, message, response));

@@ -1,5 +1,4 @@
 // Streams the body of a request, and reads from its connection only as fast as the chunks are taken.
-import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
@@ -9,23 +8,6 @@ import type { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts"
 /** The error for a body that was cut short. */
 export const endedEarly = (): OperationalError =>
   new OperationalError("invalid-request", "The request ended early: its connection was closed");
-
-/** Leaves the rest of a body in its socket while the message's buffer is full. Reading the message resumes it. */
-export function pauseWhenFull(message: IncomingMessage): void {
-  const { socket } = message;
-  const push = message.push.bind(message);
-  let hasPaused = false;
-  message.push = (chunk: unknown) => {
-    const hasRoom = push(chunk);
-    if (chunk === null) {
-      if (hasPaused) socket.resume();
-    } else if (!hasRoom) {
-      hasPaused = true;
-      socket.pause();
-    }
-    return hasRoom;
-  };
-}
 
 /** Implements `HttpRequest.onHangUp` for a connection of HTTP/1. */
 export function onEndOfInput(socket: Readable, listener: () => void): () => void {

@@ -8,7 +8,6 @@ import { requirePace } from "./body-pace.ts";
 import { callBodies } from "./call-body.ts";
 import { ConnectionLimit, type LimitOptions } from "../sockets/connection-limits.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
-import { HTTP_IGNORES_TCP_KEEP_ALIVE } from "../workarounds.ts";
 
 /**
  * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
@@ -40,10 +39,6 @@ export interface CallListenerOptions extends LimitOptions {
   refuses?: (start: Uint8Array) => boolean;
 }
 
-/** True if `node:net` will own the port, and hand its connections to the HTTP server. */
-const isHandedSockets = ({ security, admit, perClientMax }: CallListenerOptions): boolean =>
-  HTTP_IGNORES_TCP_KEEP_ALIVE || security !== undefined || admit !== undefined || perClientMax !== undefined;
-
 /** How long a port waits for its callers. */
 export interface CallTimeouts {
   /** Between two calls on a connection. */
@@ -64,7 +59,6 @@ export function callServer(
       requirePace(message, bodyMs);
       if (admitCall(options.security, message, response)) serve(message, response);
     },
-    isHandedSockets(options),
   );
 }
 
@@ -85,7 +79,7 @@ export async function openCallListener(
     address,
     port,
     backlog: BACKLOG,
-    tls: security?.accept ?? (isHandedSockets(options) ? withoutHandshake : undefined),
+    tls: security?.accept ?? withoutHandshake,
     admit: (socket) => {
       if (admit === undefined || admit(socket)) limit.admit(socket);
       else socket.destroy();

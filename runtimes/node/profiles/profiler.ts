@@ -5,13 +5,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ProfileOrder } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { encodeProfile, type StackFrame, type StackSample, type ValueType } from "./pprof.ts";
-import { LACKS_V8_HEAP, PROFILES_IDLE_TIME_AS_PROGRAM } from "../workarounds.ts";
+import { LACKS_V8_HEAP } from "../workarounds.ts";
 
 /** The sampling rates are Go's. */
 const CPU_INTERVAL_US = 10_000;
 const HEAP_INTERVAL_BYTES = 512 * 1024;
-/** V8 also samples while the process waits. Deno reports that time as "(program)". */
-const IDLE = new Set(PROFILES_IDLE_TIME_AS_PROGRAM ? ["(idle)", "(program)"] : ["(idle)"]);
 
 let session: Session | undefined;
 let isProfilingCpu = false;
@@ -51,7 +49,8 @@ async function cpuSamples(wait: () => Promise<void>): Promise<StackSample[]> {
     await wait();
     const { profile } = await post<Profiler.StopReturnType>("Profiler.stop");
     await post("Profiler.disable");
-    return byStack(profile).filter(({ stack }) => !IDLE.has(stack[0]?.functionName ?? ""));
+    // V8 also samples while the process waits.
+    return byStack(profile).filter(({ stack }) => stack[0]?.functionName !== "(idle)");
   } finally {
     isProfilingCpu = false;
   }

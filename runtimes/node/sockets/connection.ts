@@ -4,7 +4,6 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2Session } from "node:http2";
 import type { Socket } from "node:net";
 import { setImmediate } from "node:timers";
-import { STACK_TRACES_NEED_DESCRIPTORS } from "../workarounds.ts";
 
 /** A shorter pause is a busy client between two requests. It is no longer than the `Retry-After` of a refusal. */
 const IDLE_MS_MIN = 1000;
@@ -156,12 +155,8 @@ export class Connection {
 
   /** Frees the descriptor at once. */
   destroy(): void {
-    // Cancelling an unsent write creates an error.
-    const { stackTraceLimit } = Error;
-    if (STACK_TRACES_NEED_DESCRIPTORS) Error.stackTraceLimit = 0;
     this.#socket.destroy();
     this.#raw.destroy();
-    if (STACK_TRACES_NEED_DESCRIPTORS) Error.stackTraceLimit = stackTraceLimit;
     // More connections may be accepted before the socket says so.
     this.closed();
   }

@@ -7,7 +7,7 @@ import { connectToUrl, inTime } from "../tls/outside-connections.ts";
 import { relayedClient, type Trust } from "../tls/deno-relay.ts";
 import { machineRoots } from "../tls/machine-authorities.ts";
 import { lookUp } from "../lookup/look-up.ts";
-import { SKIPS_CHECKS_OF_ODD_CERTIFICATES, WEB_SOCKET_HAS_OWN_TLS_OPTIONS } from "../workarounds.ts";
+import { WEB_SOCKET_HAS_OWN_TLS_OPTIONS, WEB_SOCKET_TAKES_NO_CONNECTION } from "../workarounds.ts";
 
 type RequestHeaders = Readonly<Record<string, string>>;
 interface NativeOptions {
@@ -29,7 +29,7 @@ const CLOSING_MS = 1000;
 /** Opens a WebSocket and reports its events to `listener`. */
 export function openWebSocket(url: string, headers: RequestHeaders, listener: SocketListener): Socket {
   if (!/^(?:wss|https):/i.test(url)) return openResolved(url, { headers }, listener);
-  if (SKIPS_CHECKS_OF_ODD_CERTIFICATES) return openRelayed(url, headers, listener, { environment: process.env });
+  if (WEB_SOCKET_TAKES_NO_CONNECTION) return openRelayed(url, headers, listener, { environment: process.env });
   const server = new URL(url.replace(/^\w+/, "https"));
   if (WEB_SOCKET_HAS_OWN_TLS_OPTIONS) return openResolved(url, { headers, ...trustOnBun(server) }, listener);
   return openNative(url, { headers, ...trustOnNode(server) }, listener);

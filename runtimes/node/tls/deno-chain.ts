@@ -1,18 +1,16 @@
 // A second check of a peer's certificate chain on Deno and Bun, which accept what `chain-rules.ts` refuses.
-// If a chain contains an X.509 version 1 certificate, Deno's
-// `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one. Nor does it check
-// that a server has the key of such a certificate, so anybody could present a copy of a genuine one. It treats a
-// certificate that it cannot decode in the same way, and anybody can change the encoding outside the signed part.
+// Its rules read a certificate's extensions in strict DER. Anybody can change the encoding outside the signed part, and
+// Deno passes that on, so there only plain certificates of version 3 count.
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
 import { type DerValue, derValues, nameConstraintsOf, type TlsRole, violation, weakness } from "./chain-rules.ts";
-import { REFUSES_CA_AS_LEAF, SKIPS_CHAIN_RULES, SKIPS_CHECKS_OF_ODD_CERTIFICATES } from "../workarounds.ts";
+import { KEEPS_ODD_ENCODINGS, REFUSES_CA_AS_LEAF, SKIPS_CHAIN_RULES } from "../workarounds.ts";
 
 const CHAIN_MAX = 10;
 /** Certificates that share a name and a key can be put in very many orders. */
 const LINKS_MAX = 100;
 
-const NOT_SIGNED = `its certificate is not signed by a trusted CA${SKIPS_CHECKS_OF_ODD_CERTIFICATES ? ", or has version 1 or an odd encoding, which are unsafe on Deno" : ""}`;
+const NOT_SIGNED = `its certificate is not signed by a trusted CA${KEEPS_ODD_ENCODINGS ? ", or has version 1 or an odd encoding, which cannot be checked on Deno" : ""}`;
 
 /** True for the codes with which this runtime refuses the chains of `unusual-chain.ts`, among others. */
 export const mayBeUnusual = (code: unknown): boolean =>
@@ -22,9 +20,9 @@ export const mayBeUnusual = (code: unknown): boolean =>
       )
     : code === "INVALID_PURPOSE";
 
-/** The peer's certificate, then its issuers. @throws if one cannot be parsed, or is unsafe on Deno. */
+/** The peer's certificate, then its issuers. @throws if one cannot be parsed, or cannot be checked on Deno. */
 export function sentChain(peer: DetailedPeerCertificate): X509Certificate[] {
-  if (SKIPS_CHECKS_OF_ODD_CERTIFICATES && !isPlainVersion3(peer.raw)) throw new Error(NOT_SIGNED);
+  if (KEEPS_ODD_ENCODINGS && !isPlainVersion3(peer.raw)) throw new Error(NOT_SIGNED);
   const chain: X509Certificate[] = [];
   for (let each = peer; each?.raw && chain.length < CHAIN_MAX; each = each.issuerCertificate) {
     chain.push(new X509Certificate(each.raw));
@@ -59,10 +57,8 @@ export function chainFault(
 
 /** The ways in which signatures lead from the first certificate to a trusted one, which ends the path. */
 function signedPaths(sent: readonly X509Certificate[], roots: readonly X509Certificate[]): X509Certificate[][] {
-  // Deno ignores the constraints of an issuer that it cannot decode.
-  const issuers = sent
-    .slice(1)
-    .filter((each) => !SKIPS_CHECKS_OF_ODD_CERTIFICATES || (each.ca && isPlainVersion3(each.raw)));
+  // The constraints of an issuer in an odd encoding would go unread.
+  const issuers = sent.slice(1).filter((each) => !KEEPS_ODD_ENCODINGS || (each.ca && isPlainVersion3(each.raw)));
   const paths: X509Certificate[][] = [];
   const open = [sent.slice(0, 1)];
   for (let links = 0; links < Math.min(open.length, LINKS_MAX); links++) {

@@ -1,4 +1,4 @@
-// Verified TLS for Deno's `WebSocket`, which has the flaw that `deno-chain.ts` describes and cannot use our sockets.
+// Verified TLS for Deno's `WebSocket`, which cannot use our sockets, and so would skip the check of `deno-chain.ts`.
 // It connects without TLS to a relay on loopback, and the relay forwards the bytes over a connection that we verified.
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";

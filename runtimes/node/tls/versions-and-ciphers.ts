@@ -18,11 +18,7 @@ export function protocolOptions(settings: TlsListener): SecureContextOptions {
   const isOld = minVersion === "TLSv1" || minVersion === "TLSv1.1";
   const chosen = settings.cipherSuites.map(openSslName);
   const ecdhCurve = settings.ecdhCurves.join(":");
-  if (ecdhCurve !== "" && CANNOT_RESTRICT_CURVES)
-    throw new OperationalError(
-      "unsupported",
-      "tls_ecdh_curves works only on Node; remove the setting, or run this agent on Node",
-    );
+  if (ecdhCurve !== "" && CANNOT_RESTRICT_CURVES) throw notOnDeno("tls_ecdh_curves: Deno cannot restrict curves");
   if (HAS_FIXED_TLS_PROTOCOLS) {
     if (isOld) throw notOnDeno("tls_min_version: Deno supports only TLS 1.2 and 1.3");
     if (chosen.length > 0) throw notOnDeno("tls_cipher_suites: Deno cannot restrict cipher suites");

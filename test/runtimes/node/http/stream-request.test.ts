@@ -1,18 +1,16 @@
+// The listener relies on `node:http` to stop reading a socket that it was handed.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { type AddressInfo, connect, createServer as listen } from "node:net";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { pauseWhenFull } from "../../../../runtimes/node/http/stream-request.ts";
-import { BUFFERS_UNREAD_BODIES } from "../../../../runtimes/node/workarounds.ts";
 
 const BYTES = 16 * 1024 * 1024;
 
 test("a body that is read slowly or never stays in its socket, and the connection goes on", async (t) => {
   let heldBytes = 0;
   const http = createServer(async (message, response) => {
-    if (BUFFERS_UNREAD_BODIES) pauseWhenFull(message);
     for (let turn = 0; turn < 200; turn++) await setImmediate();
     heldBytes = Math.max(heldBytes, message.readableLength);
     if (message.url === "/read") await once(message.resume(), "end");

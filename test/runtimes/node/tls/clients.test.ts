@@ -9,6 +9,7 @@ import { listenDnsTcp } from "../../../../runtimes/node/dns/tcp.ts";
 import type { Handle } from "../../../../runtimes/node/http.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import type { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";
+import { CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE } from "../../../../runtimes/node/workarounds.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import { textReply } from "../../../../src/http/reply.ts";
 import { BEFORE_IDLE_MS, eventually, HUNG_MS, pace } from "../../../support/eventually.ts";
@@ -75,6 +76,8 @@ test("HTTPS serves simple, large and chunked HTTP/1.1 requests on one connection
     await exchange(socket, "PUT /é HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n"),
     /\/%c3%a9 2 127/,
   );
+  // `node:http` has had the connection since the chunks.
+  assert.match(await exchange(socket), /\/a 0 127/);
   assert.match(await exchange(connectTcp(port, "127.0.0.1")), /400[^]*HTTP request to an HTTPS server/);
 });
 
@@ -165,6 +168,15 @@ test("HTTPS listener: verify_incoming requires a valid client certificate", asyn
   assert.match(await exchange(open(port, client)), /200 OK/);
 });
 
+const withAlert = { skip: CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE && "it is refused after the handshake" };
+
+test("HTTPS listener: the handshake tells a client that it needs a certificate", withAlert, async () => {
+  const socket = open(await serve(holder({ ...server.files, verify_incoming: true })));
+  let why = "no alert";
+  await closed(socket.on("error", ({ message }) => (why = message)));
+  assert.match(why, /certificate.?required/i);
+});
+
 test("the HTTPS listener enforces TLS versions, cipher suites and curves, or refuses settings the runtime lacks", async () => {
   const limited = (settings: object) => serve(holder({ ...server.files, ...settings }));
   assert.equal(await exchange(open(await limited({ tls_min_version: "TLSv1_3" }), { maxVersion: "TLSv1.2" })), "");
@@ -172,15 +184,17 @@ test("the HTTPS listener enforces TLS versions, cipher suites and curves, or ref
     tls_cipher_suites: "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
   };
   const curves = { tls_ecdh_curves: ["P-384"] };
-  if ("Deno" in globalThis || "Bun" in globalThis) assert.throws(() => limited(curves), /only on Node/);
-  else {
-    assert.equal(await exchange(open(await limited(curves), { ecdhCurve: "X25519" })), "");
-    assert.match(await exchange(open(await limited(curves))), /200 OK/);
-  }
+  const old = { tls_min_version: "TLSv1_1" };
   if ("Deno" in globalThis) {
-    for (const settings of [suites, { tls_min_version: "TLSv1_1" }]) assert.throws(() => limited(settings), /Deno/);
+    for (const settings of [suites, curves, old]) assert.throws(() => limited(settings), /Deno/);
     return;
   }
+  assert.equal(await exchange(open(await limited(curves), { ecdhCurve: "X25519" })), "");
+  assert.match(await exchange(open(await limited(curves))), /200 OK/);
+  const ciphers = `ECDHE-ECDSA-AES128-SHA${"Bun" in globalThis ? "" : ":@SECLEVEL=0"}`;
+  const oldClient = { minVersion: "TLSv1.1", maxVersion: "TLSv1.1", ciphers } as const;
+  assert.equal(await exchange(open(await limited({}), oldClient)), "");
+  assert.match(await exchange(open(await limited(old), oldClient)), /200 OK/);
   const port = await limited(suites);
   const using = (cipher: string) => exchange(open(port, { maxVersion: "TLSv1.2", ciphers: `ECDHE-ECDSA-${cipher}` }));
   for (const cipher of ["CHACHA20-POLY1305", "AES256-SHA"]) assert.match(await using(cipher), /200 OK/);

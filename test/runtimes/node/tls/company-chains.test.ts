@@ -239,7 +239,7 @@ test("the TLS verifier checks each certificate's signature and validity period, 
     assert.equal(inHours(36, links(...[0, 1, 2].map((at) => (at === short ? ["-days 1"] : [])))), false);
 });
 
-test("on Deno, a certificate in an unusual DER encoding is refused because Deno would skip its checks", () => {
+test("on Deno, a certificate in an unusual DER encoding is refused because its constraints would go unread", () => {
   const recoded = (der: Buffer): Buffer[] => [
     Buffer.concat([der, Buffer.alloc(2)]),
     Buffer.concat([Buffer.from([0x30, 0x83, 0]), der.subarray(2)]),

@@ -123,14 +123,13 @@ test("an HTTP/2 check refuses a forged version 1 certificate", async () => {
 });
 
 if ("Deno" in globalThis)
-  test("on Deno, even a genuine version 1 certificate is refused, since key ownership cannot be verified", async (t) => {
+  test("on Deno, even a genuine version 1 certificate is refused, and the error says why", async (t) => {
     if (!openssl("x509 -text -in localhost.pem").includes("Version: 1")) return t.skip("OpenSSL made version 3");
     const { port, received } = await serve(forged, server.key);
     await assert.rejects(cliFetch({ ca: read("twin"), serverName: "localhost" })(local(port)), /version 1/);
     assert.deepEqual(received, []);
   });
 
-// The flaw is in `node:tls` with the option `ca`, which none of these uses.
 if ("Deno" in globalThis)
   test("on Deno, an app's client and storages refuse a forged version 1 certificate without our checks", async () => {
     const roots = join(dir, "roots.pem");
