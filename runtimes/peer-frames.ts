@@ -30,7 +30,7 @@ export const ECHO = 6;
 export const CANCEL = 7;
 
 /** Larger calls are sent as separate HTTP requests: the limit for one frame, and for a call in pieces. */
-export const CALL_BYTES_MAX: number = 1024 * 1024;
+const CALL_BYTES_MAX = 1024 * 1024;
 /** See `CALL_BYTES_MAX`. */
 export const PACED_CALL_BYTES_MAX: number = 8 * 1024 * 1024;
 /** Kind and id. */
