@@ -14,7 +14,7 @@ const PACKAGES = [
   "jest@30.5.2",
   "jest-environment-jsdom@30.5.2",
   "jest-fixed-jsdom@0.0.11",
-  "ts-jest@29.4.15",
+  "ts-jest@29.4.16",
   "typescript@5.9.3",
   "typescript-7@npm:typescript@7.1.2",
 ];

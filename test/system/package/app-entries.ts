@@ -94,11 +94,11 @@ function checkResults(results: Result[]): void {
 const TOOLING = [
   // So the proxy's tests run with Hono 4 on Node, and with the project's Hono 5 elsewhere.
   `hono@${HONO[4]}`,
-  "@hono/node-server@2.2.0",
+  "@hono/node-server@2.2.1",
   "next@16.5.3",
   "react@19.3.1",
   "react-dom@19.3.1",
-  "@types/react@19.3.4",
+  "@types/react@19.3.5",
   "@types/node@26.6.13",
   "typescript@6.0.3",
 ];

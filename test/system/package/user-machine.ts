@@ -13,7 +13,7 @@ const NPM_PROGRAMS = { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" };
 const PINNED = {
   "npm 11": ["npm", "11.19.1", NPM_PROGRAMS],
   "npm 12": ["npm", "12.2.3", NPM_PROGRAMS],
-  pnpm: [`@pnpm/exe.linux-${process.arch}`, "12.31.0", { pnpm: "pnpm" }],
+  pnpm: [`@pnpm/exe.linux-${process.arch}`, "12.32.0", { pnpm: "pnpm" }],
   yarn: ["@yarnpkg/cli-dist", "4.19.0", { yarn: "bin/yarn.js" }],
 } as const;
 export type Installer = keyof typeof PINNED | "bun";
