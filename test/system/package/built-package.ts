@@ -121,8 +121,11 @@ export async function installBuiltPackage(): Promise<BuiltPackage> {
     mkdirSync(dir);
     await buildIfStale();
     const own = (await pack(["."], packs))[0]!;
-    const archives = [own.archive, ...Object.values(await packDependencies(packs))];
-    writeFileSync(join(dir, "package.json"), JSON.stringify({ private: true, type: "module" }));
+    const dependencies = await packDependencies(packs);
+    const archives = [own.archive, ...Object.values(dependencies)];
+    // aws4fetch has a "prepare" script. npm warns of that for a file, but not for the registry's copy, which users get.
+    const allowScripts = { [dependencies["aws4fetch"]!]: false };
+    writeFileSync(join(dir, "package.json"), JSON.stringify({ private: true, type: "module", allowScripts }));
     const { code, err } = await runProgram(
       ["npm", "install", "--offline", "--no-audit", "--no-fund", ...archives],
       dir,
