@@ -16,7 +16,8 @@ import { root } from "./console-examples.ts";
 import { looseProgram, strictProgram } from "./typed-programs.ts";
 
 /** A program only passes these from one of our functions to another. */
-const OPAQUE = /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|DescriptorBudget) .*\{$/gm;
+const OPAQUE =
+  /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|DescriptorBudget|PeerClient) .*\{$/gm;
 
 /** Classes with private fields are compared by name, and every version has its own. */
 function write(folder: string, declarations: Declarations): void {

@@ -2,13 +2,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
+import manifest from "../../../package.json" with { type: "json" };
 
 export type Declarations = Record<string, string>;
 
 export const TYPED_RELEASES = ["0.8.0"];
 
-/** The bundler's shared files have a hash in their names. */
-export const isEntry = (path: string): boolean => !/-[\w-]{8}\.d\.ts$/.test(path) && path !== "cli.d.ts";
+/** False for the bundler's shared files. */
+export const isEntry = (path: string): boolean => JSON.stringify(manifest.exports).includes(`"./dist/${path}"`);
 
 export const typesFile = (version: string): URL => new URL(`${version}.types.json.br`, import.meta.url);
 
