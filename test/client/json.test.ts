@@ -60,7 +60,7 @@ test("the client writes bigints as numbers and bytes as base64 in JSON, and omit
 
 test("any bytes survive the client's JSON, also as part of a larger buffer", () => {
   const Value = Uint8Array.from({ length: 70_000 }, (_, at) => (at * 7) % 256).subarray(5);
-  for (const given of [Value, Buffer.from(Value)])
+  for (const given of [Value, globalThis.Buffer?.from(Value) ?? Value])
     assert.deepEqual(decodeEntry(parseJson(stringifyJson({ Value: given })) as never).Value, Value);
   assert.equal(stringifyJson(new Uint8Array(0)), '""');
 });

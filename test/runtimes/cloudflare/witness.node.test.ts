@@ -57,6 +57,7 @@ test("a Worker acts as a witness only for listed datacenters with its secret, an
   );
   const enlist = async (cluster: string): Promise<string> => {
     const order: WitnessOrder = { type: "enlist", cluster };
+    client.raftCluster = () => cluster;
     const answer = await client.call({ id: "", address: "/witness/dc1" }, WITNESS_PATH, encode(order), 0);
     return (decode(answer) as { id: string }).id;
   };
