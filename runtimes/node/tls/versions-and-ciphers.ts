@@ -1,6 +1,6 @@
 // Translates Consul's names for TLS versions and cipher suites into `node:tls` options. It refuses what a runtime's TLS
 // library would silently ignore.
-import type { SecureContextOptions, SecureVersion } from "node:tls";
+import { createSecureContext, type SecureContextOptions, type SecureVersion } from "node:tls";
 import type { TlsListener } from "../../../src/config/config-types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { CANNOT_RESTRICT_CURVES, HAS_FIXED_TLS_PROTOCOLS, LACKS_TLS_SECURITY_LEVELS } from "../workarounds.ts";
@@ -19,6 +19,7 @@ export function protocolOptions(settings: TlsListener): SecureContextOptions {
   const chosen = settings.cipherSuites.map(openSslName);
   const ecdhCurve = settings.ecdhCurves.join(":");
   if (ecdhCurve !== "" && CANNOT_RESTRICT_CURVES) throw notOnDeno("tls_ecdh_curves: Deno cannot restrict curves");
+  for (const curve of settings.ecdhCurves) requireCurve(curve);
   if (HAS_FIXED_TLS_PROTOCOLS) {
     if (isOld) throw notOnDeno("tls_min_version: Deno supports only TLS 1.2 and 1.3");
     if (chosen.length > 0) throw notOnDeno("tls_cipher_suites: Deno cannot restrict cipher suites");
@@ -28,6 +29,16 @@ export function protocolOptions(settings: TlsListener): SecureContextOptions {
   // OpenSSL 3 allows the old versions only at security level 0. Bun's BoringSSL has no levels.
   if (isOld && !LACKS_TLS_SECURITY_LEVELS) ciphers.push("@SECLEVEL=0");
   return { minVersion, ciphers: ciphers.join(":"), honorCipherOrder: true, ...(ecdhCurve === "" ? {} : { ecdhCurve }) };
+}
+
+/** Tries the curve alone, or its failure would look like one of the certificate. */
+function requireCurve(ecdhCurve: string): void {
+  try {
+    createSecureContext({ ecdhCurve });
+  } catch {
+    const message = `tls_ecdh_curves: unknown curve "${ecdhCurve}"; use names such as X25519, P-256, P-384 and P-521`;
+    throw new OperationalError("unsupported", message);
+  }
 }
 
 /** HTTP/2 forbids the CBC suites (RFC 9113, 9.2.2). */

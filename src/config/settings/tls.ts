@@ -67,7 +67,7 @@ class TlsBlockRows {
     string("tls.{internal_rpc,https}.tls_min_version", { reload }),
     /** The cipher suites allowed up to TLS 1.2, separated by commas. */
     string("tls.{defaults,internal_rpc,https}.tls_cipher_suites", { reload }),
-    /** The curves allowed for key exchange. */
+    /** The curves allowed for key exchange, such as `X25519` and `P-384`. */
     strings("tls.{defaults,internal_rpc,https}.tls_ecdh_curves", { reload }),
     /** Requires a trusted certificate from callers. */
     bool("tls.{defaults,internal_rpc,https}.verify_incoming", { reload }),

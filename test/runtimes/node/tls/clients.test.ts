@@ -189,6 +189,7 @@ test("the HTTPS listener enforces TLS versions, cipher suites and curves, or ref
     for (const settings of [suites, curves, old]) assert.throws(() => limited(settings), /Deno/);
     return;
   }
+  assert.throws(() => limited({ tls_ecdh_curves: ["X25519", "P384"] }), /tls_ecdh_curves: unknown curve "P384"/);
   assert.equal(await exchange(open(await limited(curves), { ecdhCurve: "X25519" })), "");
   assert.match(await exchange(open(await limited(curves))), /200 OK/);
   const ciphers = `ECDHE-ECDSA-AES128-SHA${"Bun" in globalThis ? "" : ":@SECLEVEL=0"}`;
