@@ -176,7 +176,7 @@ const unquoted = (header: string): string =>
 /** Consul still has the data. Nothing was written. */
 const isUnsupported = (error: unknown): error is OperationalError =>
   error instanceof OperationalError &&
-  (error.code === "migrating" || (error.code === "refused" && error.status === 503));
+  (error.code === "unsupported" || error.code === "migrating" || (error.code === "refused" && error.status === 503));
 
 function hashOf(fields: readonly unknown[], body: Uint8Array | null = null): string {
   const hash = bulkSha256();
