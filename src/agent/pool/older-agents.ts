@@ -35,7 +35,7 @@ export async function isOlderPeer(
       if (error.code === "unsupported" || (path === REMOVED_PATH && error.message.includes("it answered 404")))
         return null;
       // A call for another node ID is refused before it runs.
-      if (error.isAnswer && error.message.startsWith(`agent ${id} is not here`)) return new Uint8Array(0);
+      if (id !== "" && error.isAnswer && error.code === "unreachable") return new Uint8Array(0);
       throw error;
     });
   const pong = await ask(PING_PATH);
