@@ -55,7 +55,7 @@ const lacksPermissions = (): boolean =>
   typeof Deno !== "undefined" &&
   ["read", "write", "env", "sys"].some((name) => Deno.permissions.querySync({ name }).state !== "granted");
 
-/** Deno 2.9.10 rejects even the code that it has just compiled. Its own cache of modules still works. */
+/** Deno 2.9.11 rejects even the code that it has just compiled. Its own cache of modules still works. */
 function rejectsCaches(): boolean {
   if (typeof Deno === "undefined") return false;
   const { Script } = process.getBuiltinModule("node:vm");
