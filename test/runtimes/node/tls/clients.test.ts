@@ -168,13 +168,12 @@ test("HTTPS listener: verify_incoming requires a valid client certificate", asyn
   assert.match(await exchange(open(port, client)), /200 OK/);
 });
 
-const withAlert = { skip: CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE && "it is refused after the handshake" };
-
-test("HTTPS listener: the handshake tells a client that it needs a certificate", withAlert, async () => {
+test("HTTPS listener: where it can, the handshake tells a client that it needs a certificate", async () => {
   const socket = open(await serve(holder({ ...server.files, verify_incoming: true })));
   let why = "no alert";
   await closed(socket.on("error", ({ message }) => (why = message)));
-  assert.match(why, /certificate.?required/i);
+  // Elsewhere the client is refused after the handshake.
+  assert.equal(/certificate.?required/i.test(why), !CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE, why);
 });
 
 test("the HTTPS listener enforces TLS versions, cipher suites and curves, or refuses settings the runtime lacks", async () => {
