@@ -75,7 +75,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
           return file;
         });
     });
-    assert.equal(files.length, 15);
+    assert.equal(files.length, 16);
     const programs = {
       "loose-released.ts": looseProgram("./0.8.0"),
       "loose-current.ts": looseProgram("./current"),
