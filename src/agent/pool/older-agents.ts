@@ -29,7 +29,7 @@ export async function isOlderPeer(
   client: Pick<PeerClient, "call">,
   peer: Required<Pick<Peer, "address" | "datacenter">>,
 ): Promise<boolean> {
-  /** Null if the peer lacks the path. A gateway says so with a status. */
+  /** Null if the peer does not serve the path. A gateway then answers with HTTP status 404. */
   const ask = (path: string, id = ""): Promise<Uint8Array | null> =>
     client.call({ ...peer, id }, path, new Uint8Array(0), TIMEOUT_MS).catch((error: OperationalError) => {
       if (error.code === "unsupported" || (path === REMOVED_PATH && error.message.includes("it answered 404")))

@@ -14,7 +14,7 @@ export interface PoolMemory {
   memberTime: number;
   eventTime: number;
   hasLeft: boolean;
-  /** The version of Proconsul that wrote the file. Up to 0.8.0, they leave it out. */
+  /** The version of Proconsul that wrote the file. Files of 0.8.0 and earlier have none. */
   version?: string;
 }
 
