@@ -130,9 +130,20 @@ export interface ConnectionSettings {
 export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" | "fetch" | "transport">;
 
 /** Creates a command's client. @throws CliError as `resolveConnection` does. */
-export async function connect(io: CliIo, flags: FlagValues): Promise<CommandClient> {
-  const options = await connectionOf(io, flags);
-  return createClient({ ...options, ...(options.fetch as Fetch).light });
+export async function connect(io: CliIo, flags: FlagValues, address?: string): Promise<CommandClient> {
+  const addresses = address === undefined ? addressesOf(io, flags) : [address];
+  const connection = await connectionOf(io, flags, addresses[0]);
+  const options = { ...connection, ...(connection.fetch as Fetch).light };
+  if (addresses.length === 1) return createClient(options);
+  const { clientOfList } = await import("./address-list.ts");
+  const urls = addresses.map((each) => locate(each, io.env.CONSUL_HTTP_SSL).url);
+  return clientOfList({ ...options, address: undefined, addresses: urls });
+}
+
+/** The addresses in `-http-addr`, or else the one in the environment. */
+export function addressesOf({ env }: CliIo, flags: FlagValues): readonly string[] {
+  const given = flags.string("http-addr");
+  return given ? given.split(",").map((each) => each.trim()) : [env.CONSUL_HTTP_ADDR || "127.0.0.1:8500"];
 }
 
 /** Resolves a command's connection flags. @throws CliError as `resolveConnection` does. */

@@ -9,7 +9,7 @@ import type { LeftOut } from "../types/left-out.ts";
 import { utf8 } from "../util/bytes.ts";
 import { formatMoment, parseAgeMs } from "../util/moment.ts";
 import { CliError, UsageError } from "./cli-error.ts";
-import { connect } from "./agent-address-and-token.ts";
+import { addressesOf, connect } from "./agent-address-and-token.ts";
 import type { CliIo } from "./io.ts";
 import { parseLocalMoment } from "./moment.ts";
 import { printable, printableLine } from "./escape-control-characters.ts";
@@ -30,8 +30,11 @@ export interface CliCommand {
   /** Paragraphs for the help, with examples indented. */
   readonly help?: string;
   readonly flags?: readonly FlagSpec[];
-  /** The command talks to an agent, so it also takes the connection flags. */
-  readonly http?: boolean;
+  /**
+   * The command talks to an agent, so it also takes the connection flags. Any agent can answer one about the
+   * "datacenter", so there `-http-addr` takes a list. One about an "agent" refuses a list.
+   */
+  readonly http?: "datacenter" | "agent";
   /** It only reads data that the journal keeps, so it also takes `-at`. */
   readonly past?: boolean;
   /** It changes nothing and may print for long, so it ends with its reader, as after `| head`. Others finish. */
@@ -115,10 +118,20 @@ export class Invocation {
     this.io.stderr(printable(`${line}\n`));
   }
 
-  /** Creates the client from flags and environment on first use. @throws CliError if they are invalid. */
+  /** The agents' addresses, as given. Without a list, there is one. @throws CliError for an invalid list. */
+  get addresses(): readonly string[] {
+    return addressesOf(this.io, this.flags);
+  }
+
+  /** Creates the client on first use. With a list, it fails over. @throws CliError if a setting is invalid. */
   client(): Promise<CommandClient> {
     this.#client ??= connect(this.io, this.flags);
     return this.#client;
+  }
+
+  /** Creates a client for one of `addresses` alone. @throws CliError if a setting is invalid. */
+  clientAt(address: string): Promise<CommandClient> {
+    return connect(this.io, this.flags, address);
   }
 
   /** The bytes of a file, or of standard input for "-". @throws CliError */

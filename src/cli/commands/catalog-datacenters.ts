@@ -6,7 +6,7 @@ export const catalogDatacenters: CliCommand = {
   name: "catalog datacenters",
   synopsis: "Lists all known datacenters",
   help: "Lists the datacenters that the agent's servers know of, nearest first.",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { catalog } = await call.client();
     const { value } = await attempt("Error listing datacenters", () => catalog.datacenters());

@@ -29,7 +29,7 @@ export const catalogNodes: CliCommand = {
     },
     { name: "service", type: "string", placeholder: "name", usage: "Only nodes that run this service." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const client = await call.client();
     const nodes = await attempt("Error listing nodes", () => find(call, client));

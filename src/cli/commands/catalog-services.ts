@@ -22,7 +22,7 @@ export const catalogServices: CliCommand = {
     },
     { name: "tags", type: "bool", usage: "Print the tags of each service too." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const client = await call.client();
     const services = await attempt("Error listing services", () => find(call, client));

@@ -22,7 +22,7 @@ guaranteed. The payload is limited to a few hundred bytes.`,
       usage: "Only nodes whose service has a matching tag. Needs -service.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags, args } = call;
     const name = flags.string("name");

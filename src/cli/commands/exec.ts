@@ -46,7 +46,7 @@ code is 2 when the command failed on a node.`,
       usage: "Time for the job to reach all servers before the event is fired. The default is 200ms.",
     },
   ],
-  http: true,
+  http: "datacenter",
   passthrough: true,
   async run(call) {
     const { args, flags, io } = call;

@@ -13,7 +13,7 @@ that is still alive rejoins.`,
     { name: "prune", type: "bool", usage: "Remove it from the list of members at once." },
     { name: "wan", type: "bool", usage: "Only in the WAN pool." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const [node] = call.args;
     if (node === undefined) throw new UsageError("A single node name must be specified to force leave.");

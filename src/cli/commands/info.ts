@@ -4,7 +4,7 @@ import type { CliCommand } from "../command.ts";
 export const info: CliCommand = {
   name: "info",
   synopsis: "Prints agent statistics for operators",
-  http: true,
+  http: "agent",
   async run(call) {
     const { agent } = await call.client();
     const { Stats } = (await agent.self()).value;

@@ -9,7 +9,7 @@ export const join: CliCommand = {
   operands: "[options] ADDRESS ...",
   help: `Tells the agent to join the cluster of at least one of the given members.`,
   flags: [{ name: "wan", type: "bool", usage: "Join the WAN pool. Both sides must be servers." }],
-  http: true,
+  http: "agent",
   async run(call) {
     if (call.args.length === 0) throw new UsageError("At least one address to join must be specified.");
     const { agent } = await call.client();

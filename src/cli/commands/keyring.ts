@@ -28,7 +28,7 @@ be removed.`,
     },
     { name: "local-only", type: "bool", usage: "With -list and -list-primary: only the agents of this datacenter." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags } = call;
     const install = flags.string("install");

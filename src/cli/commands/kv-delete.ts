@@ -20,7 +20,7 @@ deletes everything.
     { name: "modify-index", type: "uint", placeholder: "uint", usage: "Index for -cas, greater than 0." },
     { name: "recurse", type: "bool", usage: "Delete every key that begins with the prefix." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags, args } = call;
     const cas = flags.bool("cas");

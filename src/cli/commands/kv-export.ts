@@ -26,7 +26,7 @@ keep their expiry times. It fails if ACLs hide some of the keys.
     },
     { name: "skip-expiring", type: "bool", usage: "Leave out keys that expire. Consul refuses a file that has any." },
   ],
-  http: true,
+  http: "datacenter",
   streams: true,
   async run(call) {
     let before = "[";

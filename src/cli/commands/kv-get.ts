@@ -35,7 +35,7 @@ the keys.
       usage: 'With -keys: truncate keys at this separator and drop duplicates. The default is "/".',
     },
   ],
-  http: true,
+  http: "datacenter",
   streams: true,
   async run(call) {
     const { flags } = call;

@@ -46,7 +46,7 @@ and other unknown fields cause a warning.
 
     $ proconsul kv import @app.json`,
   flags: [{ name: "prefix", type: "string", usage: "Prepend this prefix and a slash to every key." }],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const [operand] = call.args;
     if (operand === undefined || operand === "") throw new CliError("Error! Missing DATA argument");

@@ -28,7 +28,7 @@ To count within a minute from the first time:
       usage: "If the key has no TTL yet, it expires after this time, such as 30s or 168h. A bare number means seconds.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const key = writtenKey(call);
     const options = { by: stepOf(call.flags.string("by", "1")), ttlMs: ttlMsOf(call.flags) };

@@ -42,7 +42,7 @@ To write a key that expires, which Consul cannot do:
       usage: "The key expires after this time, such as 30s or 168h. A bare number means seconds.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags, args } = call;
     const key = writtenKey(call);

@@ -8,7 +8,7 @@ export const leave: CliCommand = {
   help: `The agent announces that it is leaving, so that it is not marked as failed,
 and shuts down. This applies to the local agent, or the one at -http-addr.
 Use "force-leave" to remove another member that has failed.`,
-  http: true,
+  http: "agent",
   async run(call) {
     const { agent } = await call.client();
     await attempt("Error leaving", () => agent.leave());

@@ -52,7 +52,7 @@ the same number.`,
     },
     { name: "verbose", type: "bool", usage: "Print progress messages." },
   ],
-  http: true,
+  http: "datacenter",
   passthrough: true,
   async run(call) {
     const { flags, args, io } = call;

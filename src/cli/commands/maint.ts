@@ -21,7 +21,7 @@ maintenance on the agent's node.
     { name: "reason", type: "string", placeholder: "text", usage: "Reason for the maintenance; needs -enable." },
     { name: "service", type: "string", placeholder: "id", usage: "Id of a service. Without it, the whole node." },
   ],
-  http: true,
+  http: "agent",
   async run(call) {
     const { flags } = call;
     const enable = flags.bool("enable");

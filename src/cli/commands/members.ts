@@ -24,7 +24,7 @@ export const members: CliCommand = {
     },
     { name: "wan", type: "bool", usage: "List the WAN pool; the agent must be a server." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags } = call;
     const status = compileRegexp("status", flags.string("status", ".*"));

@@ -17,7 +17,7 @@ level may be below the one the agent itself logs at.`,
       usage: "trace, debug, info, warn or error. The default is info.",
     },
   ],
-  http: true,
+  http: "agent",
   streams: true,
   async run(call) {
     const { agent } = await call.client();

@@ -11,7 +11,7 @@ const getConfig: CliCommand = {
   name: "operator autopilot get-config",
   past: true,
   synopsis: "Prints the autopilot configuration",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { operator } = await call.client();
     const config = await readConfig(operator, call.reads);
@@ -71,7 +71,7 @@ const setConfig: CliCommand = {
       usage: "Kept for compatibility; has no effect.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags } = call;
     const { operator } = await call.client();
@@ -102,7 +102,7 @@ const state: CliCommand = {
   flags: [
     { name: "format", type: "string", placeholder: "format", usage: '"pretty" or "json". The default is pretty.' },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const format = call.flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new CliError(`Error: invalid format: ${format}`);

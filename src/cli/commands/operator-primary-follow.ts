@@ -27,7 +27,7 @@ snapshot first. It needs acl = "write".
     },
     yesFlag,
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags, io } = call;
     const client = await call.client();

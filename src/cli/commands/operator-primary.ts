@@ -10,7 +10,7 @@ import { follow } from "./operator-primary-follow.ts";
 const status: CliCommand = {
   name: "operator primary status",
   synopsis: "Shows each datacenter's view of the primary",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { operator } = await call.client();
     try {
@@ -42,7 +42,7 @@ still running, it steps down as soon as it learns of the move.
     { name: "dry-run", type: "bool", usage: "Print the plan without changing anything." },
     { name: "force", type: "bool", usage: "Move the primary even if the safety checks fail." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const to = call.operand("DATACENTER");
     const isForced = call.flags.bool("force");
@@ -98,7 +98,7 @@ function seenTable(seen: readonly SeenDatacenter[]): string {
 const replication: CliCommand = {
   name: "operator replication",
   synopsis: "Shows the status of replication from other datacenters",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { operator } = await call.client();
     try {

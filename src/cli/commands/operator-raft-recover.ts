@@ -20,7 +20,7 @@ First start every server that can still run, and preview the plan with
 -dry-run. The command does nothing while a quorum exists. At a terminal, it
 shows the plan and asks.`,
   flags: [{ name: "dry-run", type: "bool", usage: "Print the plan without changing anything." }, yesFlag],
-  http: true,
+  http: "agent",
   async run(call) {
     const { operator } = await call.client();
     try {

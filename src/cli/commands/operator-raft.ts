@@ -8,7 +8,7 @@ import { operatorRaftRecover } from "./operator-raft-recover.ts";
 const listPeers: CliCommand = {
   name: "operator raft list-peers",
   synopsis: "Lists the servers of the Raft configuration",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { operator } = await call.client();
     try {
@@ -46,7 +46,7 @@ Prefer "force-leave" when the server is still a member.`,
     { name: "address", type: "string", placeholder: "address", usage: "Address and port, as list-peers shows it." },
     { name: "id", type: "string", placeholder: "id", usage: "Id, as list-peers shows it." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const id = call.flags.string("id");
     const address = call.flags.string("address");
@@ -71,7 +71,7 @@ const transferLeader: CliCommand = {
       usage: "The ID of the new leader. Without it, the leader picks one.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { operator } = await call.client();
     const done = await attempt("Error transfering leadership", () =>

@@ -22,7 +22,7 @@ the servers' own service.`,
     { name: "billable", type: "bool", usage: "Show only billable instances and nodes." },
     { name: "connect", type: "bool", usage: "Show only the instances of the service mesh." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags } = call;
     if (flags.bool("billable") && flags.bool("connect"))

@@ -7,7 +7,7 @@ export const reload: CliCommand = {
   synopsis: "Makes the agent reload its configuration",
   help: `The same as sending the agent SIGHUP. Settings that need a restart keep
 their current values.`,
-  http: true,
+  http: "agent",
   async run(call) {
     const { agent } = await call.client();
     await attempt("Error reloading", () => agent.reload());

@@ -17,7 +17,7 @@ the agent's own.
     $ proconsul rtt web-1 db-1
     $ proconsul rtt -wan server-1.dc1 server-2.dc2`,
   flags: [{ name: "wan", type: "bool", usage: "The nodes are servers, named NODE.DATACENTER." }],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { args, flags } = call;
     if (args.length === 0) throw new UsageError("One or two node names must be specified");

@@ -44,7 +44,7 @@ until they are deregistered.
       usage: "A named address, such as wan=203.0.113.9:80. May be given repeatedly.",
     },
   ],
-  http: true,
+  http: "agent",
   async run(call) {
     const given = register.flags?.find(({ name }) => call.flags.has(name));
     if (call.args.length > 0 && given !== undefined)
@@ -72,7 +72,7 @@ const deregister: CliCommand = {
 
     $ proconsul services deregister -id=web-1`,
   flags: [{ name: "id", type: "string", usage: "Id of the instance to deregister." }],
-  http: true,
+  http: "agent",
   async run(call) {
     const id = call.flags.string("id");
     if (id === "" && call.args.length === 0)

@@ -63,7 +63,7 @@ and keeps its Connect CA and peerings:
       usage: '"proconsul" or "consul". The default is proconsul.',
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const format = call.flags.string("format", "proconsul");
     if (format !== "proconsul" && format !== "consul") throw new UsageError('-format must be "proconsul" or "consul"');
@@ -115,7 +115,7 @@ become valid and which are revoked. -dry-run shows both beforehand.`,
       usage: "Only says what would happen to access, and what replication would undo. Nothing is restored.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const bytes = await openSnapshot(call, call.operand("FILE"));
     const client = await call.client();

@@ -53,7 +53,7 @@ with each new one.`,
     },
     { name: "type", type: "string", usage: "What to watch. Required." },
   ],
-  http: true,
+  http: "datacenter",
   passthrough: true,
   async run(call) {
     const client = await call.client();

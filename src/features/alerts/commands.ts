@@ -16,7 +16,7 @@ const list: CliCommand = {
   help: `Shows the alerts that the token may see. Trouble with a receiver goes to
 standard error. The exit code is 2 if the leader has receivers but cannot send
 alerts.`,
-  http: true,
+  http: "datacenter",
   flags: [formatFlag],
   async run(call) {
     const isJson = wantsJson(call.flags);
@@ -53,7 +53,7 @@ const test: CliCommand = {
   synopsis: "Sends a test message to a receiver",
   operands: "[options] RECEIVER",
   help: 'The leader sends it once, without retries. It needs operator = "write".',
-  http: true,
+  http: "datacenter",
   async run(call) {
     const name = call.operand("RECEIVER");
     const { operator } = await call.client();
@@ -71,7 +71,7 @@ const retire: CliCommand = {
   help: `Run it after the last instance is deregistered, or up to a day before. The
 service then gets no alert for having no instance, until it is registered
 again. It needs write permission for the service.`,
-  http: true,
+  http: "datacenter",
   async run(call) {
     const name = call.operand("SERVICE");
     const { operator } = await call.client();

@@ -36,7 +36,7 @@ time, and 1 for an error.`,
     { name: "reason", type: "string", placeholder: "text", usage: "Reason for the maintenance." },
     durationFlag("timeout", "With -end: how long to wait. The default is 1m."),
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags, io } = call;
     const id = textOf(flags, "id");

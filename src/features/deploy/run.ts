@@ -68,7 +68,7 @@ refuses the service at the start.`,
     { name: "port", type: "int", placeholder: "int", usage: "Port of the service." },
     { name: "tag", type: "strings", usage: "A tag. May be given repeatedly." },
   ],
-  http: true,
+  http: "datacenter",
   passthrough: true,
   async run(call) {
     const { flags, io, args } = call;

@@ -51,7 +51,7 @@ The exit code is 2 if the time is up, and 1 for an error.`,
     { name: "tag", type: "strings", usage: "Count only instances with this tag. May be given repeatedly." },
     durationFlag("timeout", "How long to wait. The default is 1m."),
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags } = call;
     const name = textOf(flags, "name");

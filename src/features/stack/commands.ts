@@ -67,7 +67,7 @@ that would break. It writes nothing there. The exit code is 1 if "apply" would
 stop. See docs/plan-apply.md.
 
     $ proconsul plan infra -env production`,
-  http: true,
+  http: "datacenter",
   flagsAnywhere: true,
   flags: [
     ...stackFlags,
@@ -115,7 +115,7 @@ applied. If it is stopped, the same command finishes the work. A plan from
 "plan -out" is applied without a question, and only if it is not stale.
 
     $ proconsul apply infra -env production`,
-  http: true,
+  http: "datacenter",
   flagsAnywhere: true,
   flags: [
     ...stackFlags,
@@ -175,7 +175,7 @@ const dumpCommand: CliCommand = {
   help: `Writes keys, config entries, external services, ACL records and prepared queries
 as files that "plan" and "apply" read. Tokens are left out, and secrets become
 references to environment variables. The folder must be new or empty.`,
-  http: true,
+  http: "datacenter",
   flagsAnywhere: true,
   flags: [
     {

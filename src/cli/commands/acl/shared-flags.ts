@@ -41,7 +41,7 @@ export const descriptionFlag: FlagSpec = { name: "description", type: "string", 
 export function action({ goal, act, ...command }: Action<number | void>): CliCommand {
   return {
     ...command,
-    http: true,
+    http: "datacenter",
     async run(call) {
       try {
         return (await act(call, (await call.client()).acl)) ?? 0;

@@ -55,7 +55,7 @@ operator:read.`,
       usage: "Refused: the agent keeps no past logs or metrics.",
     },
   ],
-  http: true,
+  http: "agent",
   async run(call) {
     const { io, flags } = call;
     const plan = planOf(call);

@@ -14,7 +14,7 @@ const at: FlagSpec = {
 const WHERE = `URL is the servers' backup.to. Without it, the command uses
 PROCONSUL_BACKUP_URL or asks the agent.`;
 
-const shared = { operands: "[options] [URL]", http: true };
+const shared = { operands: "[options] [URL]", http: "datacenter" } as const;
 
 /** The group and its commands. */
 export const backupCommands: readonly CliCommand[] = [

@@ -9,7 +9,7 @@ import { stringifyJson } from "../../../util/json.ts";
 const getConfig: CliCommand = {
   name: "connect ca get-config",
   synopsis: "Prints the configuration of the service CA",
-  http: true,
+  http: "datacenter",
   async run(call) {
     call.print(stringifyJson(await current(call), true));
     return 0;
@@ -28,7 +28,7 @@ const setConfig: CliCommand = {
       usage: "Rotate even if the old root's key is lost. Connections can fail until all have the new root.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const path = call.flags.string("config-file");
     const rotate = call.flags.bool("rotate");

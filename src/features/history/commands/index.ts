@@ -14,7 +14,7 @@ const recurseFlag: FlagSpec = {
 const momentFlag = (name: string, usage: string): FlagSpec => ({ name, type: "string", placeholder: "moment", usage });
 const MOMENTS =
   'A moment is an index (41877), an age (10m, 2d), a local time\n(03:14, "2026-12-24 03:14") or an RFC 3339 time.';
-const shared = { http: true, flagsAnywhere: true };
+const shared = { http: "datacenter", flagsAnywhere: true } as const;
 
 /** The rows of the command table. */
 export const historyCommands: readonly CliCommand[] = [

@@ -27,7 +27,7 @@ healthy instance.
 
     $ proconsul config write web.hcl`,
   flags: casFlags,
-  http: true,
+  http: "datacenter",
   async run(call) {
     const entry = await readEntry(call, call.operand("FILE"));
     const { kind, name } = entryName(entry);
@@ -62,7 +62,7 @@ const read: CliCommand = {
   past: true,
   synopsis: "Prints a configuration entry as JSON",
   flags: [kindFlag, nameFlag],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { kind, name } = named(call);
     const { config } = await call.client();
@@ -84,7 +84,7 @@ const list: CliCommand = {
     kindFlag,
     { name: "filter", type: "string", placeholder: "expression", usage: "Only entries that match this expression." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const kind = call.flags.string("kind");
     if (kind === "") throw new UsageError("Must specify the -kind parameter");
@@ -115,7 +115,7 @@ It warns if requests then lead to no healthy instance.`,
     },
     ...casFlags,
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const file = call.flags.string("filename");
     if (file !== "" && (call.flags.has("kind") || call.flags.has("name")))

@@ -38,7 +38,7 @@ ports.grpc_tls. The token needs service:write on the service and on its sidecar.
 Install Envoy yourself. Options after -- go to it.
 
     $ proconsul connect envoy -sidecar-for web -- --log-level debug`,
-  http: true,
+  http: "agent",
   passthrough: true,
   flags: [
     flag("sidecar-for", "ID of the service whose sidecar to run. Also CONNECT_SIDECAR_FOR."),

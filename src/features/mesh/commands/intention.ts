@@ -39,7 +39,7 @@ const create: CliCommand = {
       usage: "Metadata for the intention. May be repeated.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     if (call.flags.bool("allow") && call.flags.bool("deny"))
       throw new UsageError("Only one of -allow or -deny may be specified.");
@@ -87,7 +87,7 @@ const get: CliCommand = {
   past: true,
   synopsis: "Shows an intention",
   operands: "[options] SRC|ID [DST]",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const which = namedBy(call);
     const { intention } = await call.client();
@@ -111,7 +111,7 @@ const remove: CliCommand = {
   name: "intention delete",
   synopsis: "Deletes an intention",
   operands: "[options] SRC|ID [DST]",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const which = namedBy(call);
     const { intention } = await call.client();
@@ -126,7 +126,7 @@ const list: CliCommand = {
   past: true,
   synopsis: "Lists intentions",
   help: "Lists intentions, highest precedence first. Exits with 2 if there are none.",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { intention } = await call.client();
     const { value } = await intention.list(call.reads).catch(failed("Error listing intentions"));
@@ -155,7 +155,7 @@ const match: CliCommand = {
     { name: "source", type: "bool", usage: "Matches the service as a source." },
     { name: "destination", type: "bool", usage: "Matches the service as a destination. This is the default." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const name = call.operand("SERVICE");
     if (call.flags.bool("source") && call.flags.bool("destination"))
@@ -175,7 +175,7 @@ const check: CliCommand = {
   operands: "[options] SRC DST",
   help: "Exits with 0 if SRC may connect to DST, with 1 if it may not, and with 2 if the check fails.",
   failureCode: 2,
-  http: true,
+  http: "datacenter",
   async run(call) {
     const pair = pairOf(call);
     try {

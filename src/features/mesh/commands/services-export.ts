@@ -25,7 +25,7 @@ stores the entry but sends nothing to them.
     { name: "consumer-peers", type: "string", usage: "Names of peers, separated by commas. Required." },
     { name: "consumer-partitions", type: "string", usage: "Refused: partitions are a Consul Enterprise feature." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const name = call.flags.string("name");
     const peers = call.flags
@@ -64,7 +64,7 @@ const listExported: CliCommand = {
     { name: "filter", type: "string", placeholder: "expression", usage: "Only services that match this expression." },
     { name: "format", type: "string", usage: "pretty or json. The default is pretty." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const format = call.flags.string("format") || "pretty";
     if (format !== "pretty" && format !== "json")

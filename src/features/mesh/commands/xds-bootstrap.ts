@@ -25,7 +25,7 @@ listeners. For a sidecar, use "proconsul connect envoy" instead.
 
     $ proconsul xds bootstrap -envoy api db > clusters.json
     $ envoy -c clusters.json --config-yaml "$(cat listeners.yaml)"`,
-  http: true,
+  http: "agent",
   flagsAnywhere: true,
   flags: [
     { name: "id", type: "string", usage: 'The name of the client in "xds status". The default is "grpc" or "envoy".' },

@@ -56,7 +56,7 @@ const status: CliCommand = {
 that they do not obey. It needs agent:read. With -service, it asks every agent of
 the datacenter for that service's sidecars and callers. The exit code is 2 if a
 client has rejected something, or denies traffic because of a problem.`,
-  http: true,
+  http: "agent",
   flags: [
     { name: "service", type: "string", placeholder: "name", usage: "Show this service's clients at all agents." },
     { name: "node", type: "string", placeholder: "name", usage: "With -service, ask only this node's agent." },
@@ -84,7 +84,7 @@ const show: CliCommand = {
   operands: "[options] ID",
   help: `ID is the ID or the name of a client in "xds status". Certificates and private
 keys are left out. It needs agent:write.`,
-  http: true,
+  http: "agent",
   flagsAnywhere: true,
   flags: [formatFlag],
   async run(call) {

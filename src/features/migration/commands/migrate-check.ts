@@ -77,7 +77,7 @@ files in -config. Check one server and one client agent of each kind.
     },
     { name: "format", type: "string", placeholder: "format", usage: '"pretty" or "json". The default is pretty.' },
   ],
-  http: true,
+  http: "agent",
   async run(call) {
     const format = call.flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');

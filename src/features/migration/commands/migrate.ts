@@ -62,7 +62,7 @@ const status: CliCommand = {
   name: "migrate status",
   synopsis: "Shows the phase and the progress of the migration",
   flags: [SHOW, { name: "format", type: "string", usage: 'The output format: "pretty" or "json".' }],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const format = call.flags.string("format") || "pretty";
     if (format !== "pretty" && format !== "json") throw new CliError('Invalid -format: use "pretty" or "json"');
@@ -91,7 +91,7 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): CliCo
       SHOW,
       ...(holds ? [TIMEOUT] : []),
     ],
-    http: true,
+    http: "datacenter",
     async run(call) {
       const { flags } = call;
       const dryRun = flags.bool("dry-run");

@@ -17,7 +17,7 @@ The printed link signs in one browser, once.`,
     { name: "port", type: "string", placeholder: "number", usage: "Port to listen on. The default is a free one." },
     { name: "no-browser", type: "bool", usage: "Only print the link." },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { io, flags } = call;
     const port = flags.string("port", "0");

@@ -29,7 +29,7 @@ Its invitation grants everything, and lasts until you delete it:
     $ proconsul invite create -datacenter=edge -worker https://edge.example.com |
         npx wrangler secret put PROCONSUL_INVITATION
     $ npx wrangler deploy`,
-  http: true,
+  http: "datacenter",
   flags: [
     { name: "server", type: "bool", usage: "Admits servers instead of client agents." },
     { name: "uses", type: "int", usage: "How many machines it admits. The default is 1." },
@@ -98,7 +98,7 @@ const rowOf = (each: ShownInvitation): string[] =>
 const list: CliCommand = {
   name: "invite list",
   synopsis: "Lists the invitations, and who used them",
-  http: true,
+  http: "datacenter",
   flags: [formatFlag],
   async run(call) {
     const isJson = wantsJson(call.flags);
@@ -119,7 +119,7 @@ const remove: CliCommand = {
   synopsis: "Deletes an invitation",
   operands: "[options] ID",
   help: "Machines that have used it stay, and so do their tokens. A Worker is cut off.",
-  http: true,
+  http: "datacenter",
   async run(call) {
     const id = call.operand("ID");
     if (/^pc[iw]\d+_/.test(id)) throw new UsageError('Give the ID from "proconsul invite list", not the invitation');

@@ -31,7 +31,7 @@ The machine may still be running. Agents that are off catch up when they return.
 Send it to a server, with a management token. It is safe to repeat. It exits
 with 2 if an agent or a datacenter needs your help. For a compromised server,
 see "authority replace".`,
-  http: true,
+  http: "datacenter",
   flagsAnywhere: true,
   flags: FLAGS,
   run: (call) => send(call, { Node: call.operand("NODE"), ReplaceAuthority: false, NewToken: "" }),
@@ -52,7 +52,7 @@ gossip key. -dry-run lists them.
 Send it to a server that you trust, with a management token. If it is
 interrupted, repeat it with the same flags. It exits with 2 if an agent, a
 datacenter or a token needs your help.`,
-  http: true,
+  http: "datacenter",
   flags: [
     {
       name: "stolen",
@@ -86,7 +86,7 @@ const show: CliCommand = {
   help: `After "authority replace", put it wherever the old CA was trusted:
 
     $ proconsul authority show -out /etc/proconsul.d/tls/agent-ca.pem`,
-  http: true,
+  http: "datacenter",
   flags: [{ name: "out", type: "string", placeholder: "path", usage: "Replaces this file instead of printing." }],
   async run(call) {
     const { transport } = await call.client();

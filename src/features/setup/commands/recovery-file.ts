@@ -16,7 +16,7 @@ it and a backup, "init -rebuild" brings the datacenter back on a new machine.
 
 The file grants everything, so keep it secret, and away from the servers. The
 token needs acl:write. "doctor" says when to save it again.`,
-  http: true,
+  http: "datacenter",
   flags: [
     {
       name: "force",

@@ -34,7 +34,7 @@ there are none, but the agent could not be asked or a check could not be made.`,
       usage: `The agent's data directory, on a machine from "init". The default is ${DATA_DIR}.`,
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const isJson = wantsJson(call.flags);
     // The report would mix this agent with the servers of another datacenter.

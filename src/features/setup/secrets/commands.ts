@@ -64,7 +64,7 @@ working, but an empty one cannot join until it has the current secret.
 
 It needs a management token that does not expire, and writes that token too.
 It also works in a datacenter from "init".`,
-  http: true,
+  http: "datacenter",
   flagsAnywhere: true,
   async run(call) {
     const { host, folder, present } = await folderOf(call);

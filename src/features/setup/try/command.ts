@@ -60,7 +60,7 @@ not tried.`,
       usage: "What the HTTP check requests. The default is the Worker's /livez, or the agent's /v1/status/leader.",
     },
   ],
-  http: true,
+  http: "datacenter",
   async run(call) {
     const { flags, io } = call;
     const isJson = wantsJson(flags);

@@ -25,7 +25,7 @@ the agent could not be asked, ACLs may hide something, or nothing is registered.
     formatFlag,
     { name: "all", type: "bool", usage: "Does not shorten long lists for a terminal. A pipe always gets all rows." },
   ],
-  http: true,
+  http: "datacenter",
   flagsAnywhere: true,
   async run(call) {
     const isJson = wantsJson(call.flags);
