@@ -65,6 +65,7 @@ const QUERY: Record<string, Parameter> = {
   quiet: [FLAG, "With `index`, waits until what the query reads has changed. Not in Consul."],
   raw: [FLAG, "Returns only the value, as it was stored. As in Consul, an empty one is labelled as JSON."],
   reason: [STRING, "A note for the maintenance check."],
+  reconnect: [FLAG, "Closes the connection, so that a balancer picks an agent again. Not in Consul."],
   recurse: [FLAG, "Treats the key as a prefix."],
   "relay-factor": [{ ...COUNT, maximum: 5 }, "How many other agents try to reach an agent that does not answer."],
   release: [STRING, "Unlocks the key, if this session holds it."],

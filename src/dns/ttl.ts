@@ -19,6 +19,10 @@ export function serviceTtlSeconds(config: Pick<DnsConfig, "serviceTtlSeconds">, 
   return found;
 }
 
+/** Returns the longest TTL that a caller of the service may get. Callers may ask in lower case. */
+export const longestTtlSeconds = (config: Pick<DnsConfig, "serviceTtlSeconds">, service: string): number =>
+  Math.max(serviceTtlSeconds(config, service), serviceTtlSeconds(config, service.toLowerCase()));
+
 /** Returns a prepared query's TTL in seconds: its own if it has one, or else its service's. */
 export function preparedQueryTtlSeconds(config: DnsConfig, result: PreparedQueryResult): number {
   return result.ttlSeconds ?? serviceTtlSeconds(config, result.service);

@@ -9,11 +9,14 @@ import {
   localServiceList,
   localServiceRegister,
 } from "../../agent/actions/services.ts";
+import { dnsConfig } from "../../agent/dns/dns-settings.ts";
 import { healthStatusCode, type LocalServiceHealth, worstHealth } from "../../agent/local/local-api-replies.ts";
 import { decodeServiceDefinition } from "../../config/definitions/service-definition.ts";
+import { longestTtlSeconds } from "../../dns/ttl.ts";
 import { nodeServiceFields } from "../../filter/record-fields.ts";
 import { READ_NOW } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
+import { AGENT_HEADER, DNS_TTL_HEADER } from "../../types/instance-headers.ts";
 import { raw } from "../../util/decode-json.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { Context } from "../handler-context.ts";
@@ -67,7 +70,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/agent/health/service/name/*",
     tail: "name",
-    params: ["format"],
+    params: ["format", "reconnect"],
     summary: "Reports the health of a service's local instances in the body and the status code",
     handle: healthByName,
   },
@@ -75,7 +78,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/agent/health/service/id/*",
     tail: "service",
-    params: ["format"],
+    params: ["format", "reconnect"],
     summary: "Reports the health of a local service in the body and the status code",
     handle: healthById,
   },
@@ -114,10 +117,10 @@ async function read(c: Context): Promise<Reply> {
 }
 
 /** Replies with text if requested, or else JSON. `X-Consul-Reason` explains the status code. */
-function health(c: Context, status: number, word: string, value: unknown): Reply {
+function health(c: Context, status: number, word: string, value: unknown, more: readonly string[]): Reply {
   // Only the first type in `Accept` is considered.
   const asText = c.query.get("format") === "text" || /^text\/plain/i.test(c.request.header("accept") ?? "");
-  const reason = ["X-Consul-Reason", headerValue(word)];
+  const reason = ["X-Consul-Reason", headerValue(word), ...more];
   if (asText) return reply(status, ["Content-Type", "text/plain", ...reason], word);
   return jsonReply(stringifyJson(value, c.pretty), reason, status);
 }
@@ -125,21 +128,26 @@ function health(c: Context, status: number, word: string, value: unknown): Reply
 async function healthById(c: Context): Promise<Reply> {
   const id = c.requireTail("Missing serviceID");
   const found = await c.act(localHealthById, id);
-  if (found === null)
-    return missing(c, `ServiceId ${id} not found`, { AggregatedStatus: "critical", Checks: null, Service: null });
-  return instanceHealthReply(c, found);
+  if (found !== null) return instanceHealthReply(c, found, agentHeaders(c));
+  const nothing = { AggregatedStatus: "critical", Checks: null, Service: null };
+  return health(c, 404, `ServiceId ${id} not found`, nothing, agentHeaders(c));
 }
 
 /** Its status code tells the health too. */
-export const instanceHealthReply = (c: Context, found: LocalServiceHealth): Reply =>
-  health(c, healthStatusCode(found.AggregatedStatus), found.AggregatedStatus, found);
+export const instanceHealthReply = (c: Context, found: LocalServiceHealth, headers: readonly string[] = []): Reply =>
+  health(c, healthStatusCode(found.AggregatedStatus), found.AggregatedStatus, found, headers);
 
 async function healthByName(c: Context): Promise<Reply> {
   const name = c.requireTail("Missing service Name");
   const found = await c.act(localHealthByName, name);
-  if (found.length === 0) return missing(c, `ServiceName ${name} Not Found`, []);
+  const headers = [...agentHeaders(c), DNS_TTL_HEADER, String(longestTtlSeconds(dnsConfig(c.agent.config), name))];
+  if (found.length === 0) return health(c, 404, `ServiceName ${name} Not Found`, [], headers);
   const worst = worstHealth(found);
-  return health(c, healthStatusCode(worst), worst, found);
+  return health(c, healthStatusCode(worst), worst, found, headers);
 }
 
-const missing = (c: Context, why: string, value: unknown): Reply => health(c, 404, why, value);
+/** The reply may go to a caller without rights, so it has only the end of the node's ID. */
+function agentHeaders({ agent, query }: Context): string[] {
+  if (agent.platform.anchor !== undefined) return [];
+  return [AGENT_HEADER, agent.config.nodeId.slice(-8), ...(query.has("reconnect") ? ["Connection", "close"] : [])];
+}
