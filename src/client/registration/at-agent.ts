@@ -18,6 +18,12 @@ interface Holder {
   isDead?: boolean;
 }
 
+/** A registration at one agent. */
+export interface AgentTarget extends RegistrationTarget {
+  /** Like `report`, but sends the whole registration, with `changes` to the heartbeats' check. */
+  registerAgain(status: CheckStatus, output: string, signal: AbortSignal, changes?: CheckDefinition): Promise<void>;
+}
+
 /**
  * @param mark tells this process from other instances at the same address
  * @param check the heartbeats' check
@@ -31,7 +37,7 @@ export function atAgent(
   check: CheckDefinition,
   others: readonly CheckDefinition[],
   isMarked: boolean = service.ID === undefined,
-): RegistrationTarget {
+): AgentTarget {
   const { Name, ID: given } = service;
   const address = addressOf(service);
   const notes = isMarked ? `Heartbeats from ${`${address} ${mark}`.trim() || Name}` : undefined;
@@ -85,7 +91,7 @@ export function atAgent(
     isGuarded = headers.has("X-Proconsul-If-Notes");
   };
 
-  const place = async (status: CheckStatus, output: string, signal: AbortSignal): Promise<void> => {
+  const place: AgentTarget["registerAgain"] = async (status, output, signal, changes) => {
     const holders = (await look(signal)) ?? new Map<string, Holder>();
     // A new process replaces its predecessor at the same address. Later it yields, or two would take turns for ever.
     const isOurs = (each: string): boolean => {
@@ -96,7 +102,7 @@ export function atAgent(
     let refusal: unknown = new ClientError(409, `other instances have the IDs ${ids.join(", ")}: set ID`);
     for (id of new Set([...ids.filter(isOurs), ...[id, ...ids].filter(isFree)]))
       try {
-        const Check = { ...check, CheckID: `service:${id}`, Notes: notes ?? check.Notes };
+        const Check = { ...check, ...changes, CheckID: `service:${id}`, Notes: notes ?? check.Notes };
         // An ID is unique on an agent, so a second instance would take the check away from the first.
         const suffix = id === ids[0] ? "" : `:${id}`;
         const Checks = others.map((each) => ({ ...each, CheckID: each.CheckID && each.CheckID + suffix }));
@@ -135,6 +141,7 @@ export function atAgent(
       }
       return place(status, output, signal);
     },
+    registerAgain: place,
     async leave(signal) {
       const holders = hasSent ? await look(signal) : undefined;
       // An ID that this service lacks may be another service's.

@@ -3,7 +3,6 @@
 // Heartbeats cannot tell when to move. An agent that is leaving or cut off still takes them, while the catalog drops
 // its services. So the agent is asked whether it is ready, more often than gossip can declare it dead.
 import { type Sleep, within } from "../clock.ts";
-import { atAddress } from "../failover/failover.ts";
 import { isOutage } from "../outage.ts";
 import { ANSWER_MS, HEDGE_MS } from "../retries-and-timeouts.ts";
 import type { ClientError, Transport } from "../transport.ts";
@@ -14,7 +13,7 @@ import { type AgentTransport, isReady, SharedQuestions } from "./readiness.ts";
 const shared = new WeakMap<Transport, SharedQuestions>();
 
 /** One address, and the instance's copy there. */
-interface Place {
+export interface AgentPlace {
   readonly address: string;
   readonly agent: AgentTransport;
   readonly copy: RegistrationTarget;
@@ -23,46 +22,41 @@ interface Place {
 
 /** What a `MovingTarget` needs. */
 export interface MovingOptions {
+  /** The registrations of one transport share their questions. */
   readonly transport: Transport;
-  readonly addresses: readonly string[];
+  readonly places: readonly AgentPlace[];
   readonly service: RegisteredService;
   readonly ttlMs: number;
   readonly now: () => number;
   readonly sleep: Sleep;
   /** If false, nothing may run on after a heartbeat. */
   readonly background: boolean;
-  readonly copyAt: (agent: AgentTransport) => RegistrationTarget;
 }
 
 /** Keeps the instance at one agent, its home, until another one is ready and that one is not. */
 export class MovingTarget implements RegistrationTarget {
   readonly #options: MovingOptions;
-  readonly #places: readonly Place[];
+  readonly #places: readonly AgentPlace[];
   /** The pause between questions, and how long an agent may be silent before the next is asked too. */
   readonly #silenceMs: number;
-  #home: Place;
+  #home: AgentPlace;
   /** Who took the last heartbeat. */
-  #reportedTo: Place | undefined;
+  #reportedTo: AgentPlace | undefined;
   /** Ends the removals that run in the background. */
   #removals = new AbortController();
 
   /** @throws TypeError without `Address` */
   constructor(options: MovingOptions) {
-    const { transport, addresses, service, ttlMs, copyAt } = options;
+    const { places, service, ttlMs } = options;
     if (!service.Address)
       throw new TypeError(
         "register() with several addresses needs the service's Address, because its agent may change",
       );
     this.#options = options;
     this.#silenceMs = Math.min(HEDGE_MS, ttlMs / 6);
-    this.#places = addresses.map((address) => {
-      const agent: AgentTransport = {
-        ask: (sent) => transport.ask({ ...sent, options: atAddress(address, { ...sent.options }) }),
-      };
-      return { address, agent, copy: copyAt(agent) };
-    });
+    this.#places = places;
     // A process that restarts must come to the same agent, to replace its predecessor.
-    this.#home = this.#places[hashOf(service.ID ?? addressOf(service)) % addresses.length]!;
+    this.#home = this.#places[hashOf(service.ID ?? addressOf(service)) % places.length]!;
   }
 
   get id(): string {
@@ -70,7 +64,7 @@ export class MovingTarget implements RegistrationTarget {
   }
 
   async report(status: CheckStatus, output: string, signal: AbortSignal): Promise<void> {
-    const failed = new Set<Place>();
+    const failed = new Set<AgentPlace>();
     for (;;) {
       // In the background, `pause` has just asked.
       if (this.#home !== this.#reportedTo || !this.#options.background) await this.#choose(signal, failed);
@@ -108,7 +102,7 @@ export class MovingTarget implements RegistrationTarget {
   #untilMoved(
     signal: AbortSignal,
     task: (signal: AbortSignal) => Promise<unknown>,
-    except?: Set<Place>,
+    except?: Set<AgentPlace>,
   ): Promise<unknown> {
     const home = this.#home;
     const watch = async (inner: AbortSignal): Promise<void> => {
@@ -121,10 +115,10 @@ export class MovingTarget implements RegistrationTarget {
   }
 
   /** Makes the first agent that is ready the home. The present one has a head start, and stays if none is ready. */
-  #choose(signal: AbortSignal, except?: Set<Place>): Promise<void> {
+  #choose(signal: AbortSignal, except?: Set<AgentPlace>): Promise<void> {
     return this.#scoped(signal, async (inner) => {
-      let found!: (place: Place) => void;
-      const first = new Promise<Place>((resolve) => (found = resolve));
+      let found!: (place: AgentPlace) => void;
+      const first = new Promise<AgentPlace>((resolve) => (found = resolve));
       for (const place of this.#fromHome(except)) {
         const asking = this.#isReady(place, inner).then((ready) => void (ready && found(place)));
         const ready = await Promise.race([first, asking, this.#options.sleep(this.#silenceMs, inner)]);
@@ -134,7 +128,7 @@ export class MovingTarget implements RegistrationTarget {
     });
   }
 
-  #isReady({ address, agent }: Place, signal: AbortSignal): Promise<boolean> {
+  #isReady({ address, agent }: AgentPlace, signal: AbortSignal): Promise<boolean> {
     const { transport, background, now } = this.#options;
     // Without background work this may be a Worker, whose requests cannot wait for each other's.
     if (!background) return isReady(agent, signal);
@@ -142,7 +136,7 @@ export class MovingTarget implements RegistrationTarget {
     return shared.get(transport)!.isReady(address, agent, now(), this.#silenceMs, signal);
   }
 
-  #fromHome(except?: Set<Place>): Place[] {
+  #fromHome(except?: Set<AgentPlace>): AgentPlace[] {
     const at = this.#places.indexOf(this.#home);
     return [...this.#places.slice(at), ...this.#places.slice(0, at)].filter((place) => !except?.has(place));
   }
@@ -157,11 +151,11 @@ export class MovingTarget implements RegistrationTarget {
   #removeOldCopies(limitMs: number): Promise<unknown> {
     this.#removals.abort();
     const { signal } = (this.#removals = new AbortController());
-    const remove = async (place: Place): Promise<void> => {
+    const remove = async (place: AgentPlace): Promise<void> => {
       const isLeft = await within(this.#options.sleep, limitMs, signal, place.copy.leave).then(() => false, isOutage);
       if (!signal.aborted) place.mayHaveCopy = isLeft;
     };
-    const isOld = (place: Place): unknown => place !== this.#home && place.mayHaveCopy;
+    const isOld = (place: AgentPlace): unknown => place !== this.#home && place.mayHaveCopy;
     return Promise.all(this.#places.filter(isOld).map(remove));
   }
 }

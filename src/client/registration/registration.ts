@@ -4,11 +4,12 @@ import { durationMs } from "../../util/duration.ts";
 import type { CatalogArea } from "../api/catalog.ts";
 import type { Clock } from "../clock.ts";
 import { asyncDispose, isEdgeRuntime, onAbort, within } from "../clock.ts";
+import { atAddress } from "../failover/failover.ts";
 import { isOutage, report } from "../outage.ts";
 import { atAgent } from "./at-agent.ts";
 import { givenChecks } from "./given-checks.ts";
 import { inCatalog } from "./in-catalog.ts";
-import { MovingTarget } from "./moving.ts";
+import { type AgentPlace, MovingTarget } from "./moving.ts";
 import type { RegisteredService, RegistrationTarget } from "./place.ts";
 import { addressOf } from "./place.ts";
 import { requireSameMachine } from "./same-machine.ts";
@@ -94,6 +95,12 @@ export async function register(
   const times = { TTL: durationOf(ttlMs), DeregisterCriticalServiceAfter: durationOf(forgetMs) };
   const copyAt = (agent: Pick<Transport, "ask">): RegistrationTarget =>
     atAgent(agent, service, mark, { ...own, ...times }, others);
+  const placeAt = (address: string): AgentPlace => {
+    const agent: AgentPlace["agent"] = {
+      ask: (sent) => transport.ask({ ...sent, options: atAddress(address, { ...sent.options }) }),
+    };
+    return { address, agent, copy: copyAt(agent) };
+  };
   // An instance that never promised heartbeats must not vanish for want of them.
   const expires = ownTtlMs !== undefined || (background ?? !isEdgeRuntime());
   const entry = {
@@ -104,7 +111,15 @@ export async function register(
   const place: RegistrationTarget = node
     ? inCatalog({ transport, catalog }, service, node, entry, ttlMs)
     : addresses.length > 1
-      ? new MovingTarget({ transport, addresses, service, ttlMs, now, sleep, background: background !== false, copyAt })
+      ? new MovingTarget({
+          transport,
+          places: addresses.map(placeAt),
+          service,
+          ttlMs,
+          now,
+          sleep,
+          background: background !== false,
+        })
       : copyAt(transport);
   const needsAddress = !node && typeof Address !== "string" && (Port || Ports?.length);
   const located = needsAddress ? requireSameMachine(transport.identity({}).base, service.Name) : undefined;
