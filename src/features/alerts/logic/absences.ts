@@ -1,5 +1,6 @@
 // Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
 // from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
+import { FAILED_MS } from "../../../causes/expired.ts";
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
 import { retiredBy } from "../../../state/before-format-4.ts";
 import type { Change } from "../../../state/change.ts";
@@ -18,8 +19,6 @@ const DAY_MS = 86_400_000;
 const SHORT_LIFE_MS = 600_000;
 /** A service that returns within this time has restarted. */
 const RESTART_MS = 60_000;
-/** `DeregisterCriticalServiceAfter` waits for at least a minute. */
-const FAILED_MS = 50_000;
 
 /** The life of one service. Times are epoch milliseconds, and 0 stands for none or unknown. */
 interface Life {

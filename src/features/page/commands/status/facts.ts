@@ -7,7 +7,7 @@ import type { CommandClient } from "../../../../client/command-client.ts";
 import { ClientError, type Read, type ReadOptions } from "../../../../client/transport.ts";
 import type { AlertStatus } from "../../../../types/alerts.ts";
 import { errorMeans } from "../../../../types/error-phrases.ts";
-import type { FailingCheck } from "../../../../types/journal.ts";
+import type { FailingCheck, JournalKind } from "../../../../types/journal.ts";
 import type { RouteHealth } from "../../../../types/route-health.ts";
 
 /** Longer than an agent holds a request while there is no leader. */
@@ -30,6 +30,8 @@ export interface StatusFacts {
   readonly agent: Extra<AgentKind>;
   readonly failing: Extra<FailingCheck[]>;
   readonly journal: Extra<ChangesRow[]>;
+  /** The journal's rows about checks, which reach further back. */
+  readonly checkRows: readonly ChangesRow[];
   readonly routes: Extra<RouteHealth>;
   readonly alerts: Extra<AlertStatus>;
   readonly servers: Extra<Health>;
@@ -73,13 +75,14 @@ async function readAll(
     JSON.parse(
       (await transport.ask({ method: "GET", path: "operator/autopilot/health", options, outcomes: [429] })).text,
     );
-  const kinds = ["kv", "config", "service", "check"] as const;
+  const recent = (...kinds: JournalKind[]): Promise<Extra<ChangesRow[]>> =>
+    extra(changes.recent({ ...options, kinds, limit: JOURNAL_ROWS }) as Promise<ChangesRow[]>);
   const [catalog, mayRead, agent, failing, journal, routes, alerts, servers] = await Promise.all([
     readRows(client, name, options),
     mayReadAll(client, name, options),
     get<AgentKind>("internal/ui/self"),
     extra(changes.failing(options)),
-    extra(changes.recent({ ...options, kinds, limit: JOURNAL_ROWS }) as Promise<ChangesRow[]>),
+    recent("kv", "config", "service", "check"),
     get<RouteHealth>("routes/health"),
     hasLeader ? get<AlertStatus>("alerts") : ("failed" as const),
     hasLeader && name === undefined ? extra(readServers()) : ("failed" as const),
@@ -89,6 +92,8 @@ async function readAll(
   });
   const isMissing = name !== undefined && catalog.value.length === 0;
   const names = isMissing ? Object.keys(known(await get<object>("catalog/services")) ?? {}) : [];
+  const isCrowded = (known(journal) ?? []).filter(({ Kind }) => Kind === "kv").length >= JOURNAL_ROWS / 2;
+  const checkRows = known(isCrowded ? await recent("check") : journal) ?? [];
   return {
     rows: catalog.value,
     hasLeader: hasLeader && (given.consistency !== "stale" || catalog.knownLeader),
@@ -96,6 +101,7 @@ async function readAll(
     agent,
     failing,
     journal,
+    checkRows,
     routes,
     alerts,
     servers,

@@ -33,7 +33,7 @@ the agent could not be asked, ACLs may hide something, or nothing is registered.
     const name = call.args.length > 0 ? call.operand("SERVICE") : undefined;
     const client = await call.client();
     const facts = await attempt("Failed to read the status", () => readFacts(client, name, call.reads));
-    const report = reportOf(facts, name);
+    const report = reportOf(facts, name, call.io.wall());
     if (isJson) call.print(JSON.stringify(report, null, 4));
     else {
       const width = call.io.terminalColumns?.() ?? Infinity;

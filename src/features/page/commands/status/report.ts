@@ -14,6 +14,7 @@ import {
   worstFirst,
 } from "../../../../causes/catalog.ts";
 import { type ChangeLine, changeBefore, changeOf, changesStatus, leadOf, timeOf } from "../../../../causes/changes.ts";
+import { expiredServices } from "../../../../causes/expired.ts";
 import {
   failingSinceMs,
   hasNoOwnService,
@@ -28,7 +29,7 @@ import {
 import { byUrgency, type HealthProblem, problemsOf, routeText, trafficSummary } from "../../../../causes/problems.ts";
 import { concerns, marked, withRoutes } from "../../../../causes/routes.ts";
 import { serverSummary } from "../../../../causes/servers.ts";
-import { count, numbers } from "../../../../causes/words.ts";
+import { count, firstLine, numbers } from "../../../../causes/words.ts";
 import type { RouteProblem } from "../../../../types/route-health.ts";
 import { eitherOf, nearest } from "../../../../util/did-you-mean.ts";
 import { shownOutput } from "../../../../util/secrets.ts";
@@ -92,7 +93,7 @@ const timeText = (ms: number | undefined): Since => (ms === undefined ? null : n
 type SinceOf = (check: CheckRow) => number | undefined;
 
 /** `name` is the service that was asked for, if any. */
-export function reportOf(facts: StatusFacts, name: string | undefined): StatusReport {
+export function reportOf(facts: StatusFacts, name: string | undefined, nowMs: number): StatusReport {
   const builder = new CatalogBuilder();
   const agent = known(facts.agent) ?? null;
   for (const row of facts.rows) if (!isObjectItself(agent, row)) builder.change(undefined, row);
@@ -110,7 +111,7 @@ export function reportOf(facts: StatusFacts, name: string | undefined): StatusRe
   const changes = (known(facts.journal) ?? []).flatMap((row) => changeOf(row) ?? []);
   const instances = name === undefined ? null : worstFirst(services.flatMap((service) => service.instances));
   return {
-    ...verdictOf(facts, name, { catalog, services, routes, open: problems.filter(isOpen).length }),
+    ...verdictOf(facts, name, { catalog, services, routes, open: problems.filter(isOpen).length, nowMs }),
     Problems: problems.map((problem) => problemReport(problem, changes)),
     Services: services.map((service) => ({
       Name: service.name,
@@ -143,23 +144,26 @@ interface Findings {
   readonly services: readonly CatalogGroup[];
   readonly routes: readonly RouteProblem[];
   readonly open: number;
+  readonly nowMs: number;
 }
 
 /** The absence of problems counts as health only if there was something to see, and all of it could be seen. */
 function verdictOf(
   facts: StatusFacts,
   name: string | undefined,
-  { catalog, services, routes, open }: Findings,
+  { catalog, services, routes, open, nowMs }: Findings,
 ): Pick<StatusReport, "State" | "Headline" | "Notes"> {
   const { hasLeader, isPartial } = facts;
   const alerts = known(facts.alerts);
   const servers = known(facts.agent)?.Sleeps ? undefined : known(facts.servers);
-  // A service that has lost its last instance is in no list. Only its alert remembers it.
+  // A service that has lost its last instance is in no list. Its alert remembers it, or else the journal.
+  const isGone = (each: string): boolean =>
+    name === undefined ? !catalog.services.has(each) : each === name && services.length === 0;
   const gone = (alerts?.Alerts ?? []).filter(
-    ({ Kind, Name, Severity }) =>
-      Kind === "service" &&
-      Severity === "outage" &&
-      (name === undefined ? !catalog.services.has(Name) : Name === name && services.length === 0),
+    ({ Kind, Name, Severity }) => Kind === "service" && Severity === "outage" && isGone(Name),
+  );
+  const expired = expiredServices(alerts?.State === "on" ? [] : facts.checkRows, nowMs).filter((each) =>
+    isGone(each.name),
   );
   const unchecked = routedWith(routes, "unchecked");
   const ignored = routedWith(routes, "off");
@@ -168,10 +172,11 @@ function verdictOf(
   const isOut = name !== undefined && !isPartial && services.every((service) => outOf(service) === sizeOf(service));
   const meant = nearest(name ?? "", facts.names).filter((each) => each !== name);
 
-  let Headline = headlineOf(open, isSure);
+  let Headline = headlineOf(open + expired.length, isSure);
   if (isEmpty && name !== undefined) Headline = isPartial ? "No instance is visible" : "Not registered";
   else if (open === 0 && gone.length > 0) Headline = count(gone.length, "open alert");
-  else if (open === 0 && isEmpty) Headline = isPartial ? "No services are visible" : "No services are registered";
+  else if (open + expired.length === 0 && isEmpty)
+    Headline = isPartial ? "No services are visible" : "No services are registered";
   else if (open === 0 && isOut) Headline = "In maintenance";
   if (!hasLeader) Headline = "No cluster leader";
 
@@ -180,6 +185,9 @@ function verdictOf(
     meant.length > 0 && `Did you mean ${eitherOf(meant)}?`,
     !isEmpty && (name === undefined ? trafficSummary(catalog) : passingSummary(services)),
     ...gone.map(({ Summary }) => `An alert is open: ${shown(Summary)}`),
+    ...expired.map((each) =>
+      shown(`${each.name} has no instance left. The last one failed and expired: ${firstLine(each.output)}`),
+    ),
     isPartial && `${MAY_BE_HIDDEN} It needs service:read and node:read.`,
     servers && serverSummary(servers),
     unchecked && `Some routes of ${unchecked} could not be checked.`,
@@ -187,7 +195,7 @@ function verdictOf(
     ignored && `The routes of ${ignored} have no effect. Set connect { enabled = true } on the servers.`,
     alerts && alertTrouble(alerts),
   ].filter((note): note is string => !!note);
-  const isBad = open > 0 || gone.length > 0 || isOut || !hasLeader;
+  const isBad = open + gone.length + expired.length > 0 || isOut || !hasLeader;
   const isBlind = isEmpty || isPartial || facts.routes === "failed";
   return {
     State: isBad ? "problems" : isBlind ? "unknown" : "ok",

@@ -1,0 +1,35 @@
+// A service whose last instance has failed and then expired is in no list. Without alerts, only the journal knows it.
+import { isMaintenanceId } from "../types/maintenance.ts";
+import { type ChangesRow, timeOf } from "./changes.ts";
+
+/** Nothing dismisses such a report, so it must end by itself. */
+const TOLD_MS = 3_600_000;
+/** `DeregisterCriticalServiceAfter` waits for at least a minute. An earlier removal was somebody's wish. */
+export const FAILED_MS = 50_000;
+
+/** A service, and the last output of its last instance. */
+export interface ExpiredService {
+  readonly name: string;
+  readonly output: string;
+}
+
+/** The services whose latest removal, within the last hour, was that of a failed instance with heartbeats. */
+export function expiredServices(rows: readonly ChangesRow[], nowMs: number): ExpiredService[] {
+  const changedAt = new Map<string, number>();
+  const latest = new Map<string, ChangesRow>();
+  const heldAt = new Set<number>();
+  for (const row of rows) {
+    if (row.Kind !== "check") continue;
+    if (row.After !== null) changedAt.set(row.Key, timeOf(row));
+    else if (isMaintenanceId(row.Before?.CheckID ?? "")) heldAt.add(row.Index);
+    else if (row.Before?.Notes?.startsWith("Heartbeats from")) latest.set(row.Before.ServiceName ?? "", row);
+  }
+  const hasExpired = (row: ChangesRow): boolean =>
+    row.Before?.Status === "critical" &&
+    !heldAt.has(row.Index) &&
+    timeOf(row) - (changedAt.get(row.Key) ?? 0) >= FAILED_MS &&
+    nowMs - timeOf(row) < TOLD_MS;
+  return [...latest]
+    .filter(([, row]) => hasExpired(row))
+    .map(([name, { Before }]) => ({ name, output: Before?.Output ?? "" }));
+}
