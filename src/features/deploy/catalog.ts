@@ -1,19 +1,22 @@
 // What discovery says about the instances of a service, and waiting for that to change.
 import { aggregateStatus } from "../../check/status-and-thresholds.ts";
-import { isMaintenanceId } from "../../types/maintenance.ts";
+import { isMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import type { CliIo } from "../../cli/io.ts";
 import { within } from "../../client/clock.ts";
 import type { CommandClient } from "../../client/command-client.ts";
 import { isOutage } from "../../client/outage.ts";
 import type { ClientError, Read } from "../../client/transport.ts";
-import type { ServiceEntry } from "../../client/types.ts";
+import type { AgentServiceHealth, ServiceEntry } from "../../client/types.ts";
 
 /** The pause between two looks. It also keeps a service that changes all the time from causing a storm of reads. */
 export const PAUSE_MS = 100;
 
-/** An agent and a clock. */
+/** The agents and a clock. */
 export interface Means {
+  /** With several agents, it fails over. */
   readonly client: CommandClient;
+  /** One for each address. */
+  readonly agents: readonly CommandClient[];
   readonly io: CliIo;
 }
 
@@ -36,6 +39,19 @@ export const isHealthy = ({ Checks }: ServiceEntry): boolean => aggregateStatus(
 
 /** True if some lookup returns the instance: DNS also has those with a warning. */
 export const isDiscovered = ({ Checks }: ServiceEntry): boolean => Checks.every(({ Status }) => Status !== "critical");
+
+/** An instance as the catalog or an agent has it. */
+type Checked = Pick<AgentServiceHealth, "Service" | "Checks">;
+
+/** The reason for an instance's maintenance. Undefined if it is in none. */
+export const maintenanceOf = ({ Service, Checks }: Checked): string | undefined =>
+  Checks?.find(({ CheckID }) => CheckID === serviceMaintenanceId(Service.ID))?.Notes;
+
+/** What tells the process of `run` behind an instance from all others. Undefined for other instances. */
+export const markOf = ({ Service, Checks }: Checked): string | undefined =>
+  /^Heartbeats from .*\b([\da-f]{8})$/.exec(
+    Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`)?.Notes ?? "",
+  )?.[1];
 
 /** Such as "web-1 on n1". */
 export const nameOf = ({ Service, Node }: ServiceEntry): string => `${Service.ID} on ${Node.Node}`;

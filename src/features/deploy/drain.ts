@@ -1,11 +1,12 @@
 // `services drain`: takes an instance out of discovery and waits for its callers, or brings it back.
-import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import { CliError, type CliCommand, type Invocation, UsageError } from "../../cli/command.ts";
 import { attempt, failed } from "../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
+import type { CommandClient } from "../../client/command-client.ts";
 import { ANSWER_MS } from "../../client/retries-and-timeouts.ts";
 import { URL_NODE } from "../../types/url-node.ts";
-import { limited, type Means } from "./catalog.ts";
+import { meansOf, onlyCopyOf, requireFixedAgents } from "./agents.ts";
+import { limited, maintenanceOf, type Means } from "./catalog.ts";
 import { durationFlag, durationText, graceFlag, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
 import { graceOf } from "./grace.ts";
 import { clearIntents, type DrainRequest, takeOut } from "./take-out.ts";
@@ -48,8 +49,11 @@ time, and 1 for an error.`,
     const isJson = wantsJson(flags);
     const graceMs = msOf(flags, "grace");
     const timeoutMs = msOf(flags, "timeout", 1) ?? TIMEOUT_MS;
-    const means = { io, client: await call.client() };
-    const found = await instanceAt(means, id);
+    const all = await meansOf(call);
+    await requireFixedAgents(all, "id", id);
+    const { at, ...found } = await instanceAt(all, id);
+    // Only the instance's own agent can change it, while any of them can read the catalog.
+    const means = { ...all, client: { ...all.client, agent: at.agent } };
     if (isEnd) {
       await attempt(`Error ending the drain of ${id}`, () =>
         limited(io, timeoutMs, null, async (signal) => {
@@ -57,7 +61,7 @@ time, and 1 for an error.`,
           await means.client.agent.serviceMaintenance(id, false, undefined, { signal });
         }),
       );
-      return waitAndReport(call, { id, count: 1 }, timeoutMs, isJson);
+      return waitAndReport(call, all, { id, count: 1 }, timeoutMs, isJson);
     }
     const drain = { ...found, id, reason: flags.string("reason") || "Drained", isForced: flags.bool("force") };
     return call.interruptible((signal) => drainAndReport(call, means, drain, { graceMs, isJson }, signal));
@@ -65,18 +69,20 @@ time, and 1 for an error.`,
 };
 
 async function instanceAt(
-  { client, io }: Means,
+  means: Means,
   id: string,
-): Promise<Pick<DrainRequest, "service" | "isInCatalog" | "wasInMaintenance">> {
+): Promise<Pick<DrainRequest, "service" | "isInCatalog" | "wasInMaintenance"> & { at: CommandClient }> {
   const local = await attempt(`Error reading the instance ${id}`, () =>
-    limited(io, ANSWER_MS, null, (signal) => client.agent.serviceHealth(id, { signal })),
+    limited(means.io, ANSWER_MS, null, (signal) => onlyCopyOf(means, id, signal)),
   );
-  if (local === null)
+  if (local === undefined)
     throw new CliError(
-      `This agent has no instance with the id ${id}. Check the id, and ask the agent that it is registered at`,
+      `${means.agents.length > 1 ? "No agent that answers has an" : "This agent has no"} instance with the id ${id}. ` +
+        "Check the id, and ask the agent that it is registered at",
     );
-  const wasInMaintenance = (local.Checks ?? []).some(({ CheckID }) => CheckID === serviceMaintenanceId(id));
-  return { service: local.Service.Service, isInCatalog: local.Checks?.[0]?.Node === URL_NODE, wasInMaintenance };
+  const isInCatalog = local.Checks?.[0]?.Node === URL_NODE;
+  const wasInMaintenance = maintenanceOf(local) !== undefined;
+  return { service: local.Service.Service, isInCatalog, wasInMaintenance, at: local.at };
 }
 
 async function drainAndReport(

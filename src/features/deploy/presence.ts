@@ -1,27 +1,26 @@
 // Keeps the instance of a program under `run` at its agent: checks it, sends heartbeats, and takes it away again.
-import type { CheckOutcome } from "../../check/alias.ts";
-import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import { errorText } from "../../cli/error-text.ts";
-import { atAgent } from "../../client/registration/at-agent.ts";
-import type { RegisteredService, RegistrationTarget } from "../../client/registration/place.ts";
+import type { RegisteredService } from "../../client/registration/place.ts";
 import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "../../client/retries-and-timeouts.ts";
 import type { ClientError } from "../../client/transport.ts";
 import { errorMeans } from "../../types/error-phrases.ts";
-import { isDiscovered, limited, mayPass, type Means, PAUSE_MS, untilCatalog } from "./catalog.ts";
+import { requireFixedAgents } from "./agents.ts";
+import { limited, mayPass, type Means, PAUSE_MS } from "./catalog.ts";
 import { durationText } from "./flags.ts";
-import type { ProgramProbe } from "./probe.ts";
+import { Instance } from "./instance.ts";
+import type { ProbeOutcome, ProgramProbe } from "./probe.ts";
 
 /** The TTL lasts for this many heartbeats. */
 const BEATS_PER_TTL = 3;
-const FORGET_MIN_MS = 60_000;
 /** How long the look for another program on the port may delay the start. */
 const OCCUPIED_MS = 500;
 /** A program that cannot have its port has usually ended by then. */
 const SHARED_PORT_MS = 5000;
 /** A check that fails for this long after the start is worth a line. */
 const QUIET_START_MS = 10_000;
-/** Agents may keep an output for minutes while the status stays, so this one must remain true. */
+/** Agents hold back a new output while the status stays, so this one must remain true. */
 const NOT_YET = 'The program has not passed its check yet. The log of "proconsul run" says why';
+const RUNS: ProbeOutcome = { status: "passing", output: "The program runs" };
 
 /** How a program is registered and checked. */
 export interface PresenceOptions {
@@ -39,36 +38,33 @@ export class Presence {
   wasOffered = false;
   readonly #means: Means;
   readonly #options: PresenceOptions;
-  readonly #mark: string;
-  readonly #target: RegistrationTarget;
-  #outcome: CheckOutcome = { status: "critical", output: NOT_YET };
+  readonly #instance: Instance;
+  #outcome: ProbeOutcome = { status: "critical", output: NOT_YET };
   /** Aborts when the status changes, to send a heartbeat at once. */
   #news = new AbortController();
   #isPortShared = false;
   #hasLeft = false;
   /** What was last said about the instance. */
   #told = "";
+  /** The last report that the agent has not held back, and its time. */
+  #stated: { isAdvice: boolean; atMs: number };
 
   constructor(means: Means, options: PresenceOptions) {
     this.#means = means;
     this.#options = options;
-    this.#mark = means.io.random(4).toHex();
-    const ttlMs = BEATS_PER_TTL * options.intervalMs;
-    const times = {
-      TTL: durationText(ttlMs),
-      DeregisterCriticalServiceAfter: durationText(Math.max(FORGET_MIN_MS, 10 * ttlMs)),
-    };
-    this.#target = atAgent(means.client.transport, options.service, this.#mark, times, [], true);
+    this.#stated = { isAdvice: false, atMs: means.io.now() };
+    this.#instance = new Instance(means, options.service, BEATS_PER_TTL * options.intervalMs);
   }
 
   /** The instance's present ID. */
   get id(): string {
-    return this.#target.id;
+    return this.#instance.id;
   }
 
-  /** Registers the instance as critical, before the program starts. @throws ClientError if that can never work */
+  /** Registers the instance as critical, before the program starts. @throws if that can never work */
   async prepare(signal: AbortSignal): Promise<void> {
-    const { probe, say } = this.#options;
+    const { probe, service, say } = this.#options;
+    await requireFixedAgents(this.#means, "name", service.Name);
     this.#isPortShared = probe !== null && (await probe(OCCUPIED_MS, signal)).status !== "critical";
     // Registering now would take the instance from a predecessor, for a program that may fail to listen.
     if (this.#isPortShared)
@@ -87,12 +83,26 @@ export class Presence {
     await Promise.all([this.#checks(signal), this.#beats(signal)]);
   }
 
-  /** Deregisters it, unless a successor has its ID. Tries until `signal` aborts, and returns whether it has left. */
-  async leave(signal: AbortSignal): Promise<boolean> {
+  /** Takes it out of discovery. Tries until `signal` aborts, and returns whether that has worked. */
+  leave(signal: AbortSignal): Promise<boolean> {
+    return this.#finish(signal, (inner) => this.#instance.leave(inner));
+  }
+
+  /** Like `leave`, but it stays as critical. `cause` completes "The program …". */
+  fail(cause: string, signal: AbortSignal): Promise<boolean> {
+    return this.#finish(signal, (inner) => this.#instance.fail(`The program ${cause}`, inner));
+  }
+
+  /** Waits until the catalog no longer offers the instance. @throws ClientError, or the signal's reason */
+  untilGone(signal: AbortSignal): Promise<void> {
+    return this.#instance.untilGone(signal);
+  }
+
+  async #finish(signal: AbortSignal, step: (signal: AbortSignal) => Promise<void>): Promise<boolean> {
     const { io } = this.#means;
     while (!this.#hasLeft && !signal.aborted)
       try {
-        await limited(io, START_MS, signal, (inner) => this.#target.leave(inner));
+        await limited(io, START_MS, signal, step);
         this.#hasLeft = true;
       } catch (error) {
         if (errorMeans(error, "not-registered")) this.#hasLeft = true;
@@ -102,18 +112,11 @@ export class Presence {
     return this.#hasLeft;
   }
 
-  /** Waits until the catalog no longer offers the instance. @throws ClientError, or the signal's reason */
-  async untilGone(signal: AbortSignal): Promise<void> {
-    await untilCatalog(this.#means, this.#options.service.Name, signal, ({ value }) =>
-      value.filter(isDiscovered).every(({ Checks }) => !Checks.some(({ Notes }) => Notes.endsWith(this.#mark))),
-    );
-  }
-
   async #check(signal: AbortSignal): Promise<void> {
     const { probe, checkTimeoutMs } = this.#options;
-    const outcome = (await probe?.(checkTimeoutMs, signal)) ?? { status: "passing", output: "The program runs" };
+    const outcome = (await probe?.(checkTimeoutMs, signal, (inner) => this.#instance.nodeAddress(inner))) ?? RUNS;
     if (signal.aborted) return;
-    const isNews = outcome.status !== this.#outcome.status;
+    const isNews = outcome.status !== this.#outcome.status || outcome.isAdvice !== this.#outcome.isAdvice;
     this.#outcome = outcome;
     if (isNews) this.#news.abort();
   }
@@ -136,11 +139,13 @@ export class Presence {
     while (!signal.aborted) {
       const sentAt = io.now();
       const news = (this.#news = new AbortController());
-      const { status, output } = this.#outcome;
+      const { status, output, isAdvice } = this.#outcome;
       let pauseMs = intervalMs;
       try {
         await this.#report(ANSWER_MS, signal);
+        if (this.#told === "outage") void this.#tellOfChangingAgents();
         if (status === "passing") await this.#tellHealthy(signal);
+        else if (isAdvice) this.#tell("advice", `${this.id} is ${status}: ${output}`);
         else if (this.wasOffered || this.#told !== "" || sentAt - startMs >= QUIET_START_MS)
           this.#tell(status, `${this.id} is ${status}: ${output}`);
       } catch (error) {
@@ -152,28 +157,39 @@ export class Presence {
       // A signal that is derived from a lasting one may never be collected, so each pause has its own listener.
       const stop = (): void => news.abort();
       signal.addEventListener("abort", stop);
-      if (!signal.aborted) await io.sleep(Math.max(0, sentAt + pauseMs - io.now()), news.signal);
+      if (!signal.aborted) await this.#instance.pause(Math.max(0, sentAt + pauseMs - io.now()), news.signal);
       signal.removeEventListener("abort", stop);
     }
   }
 
   async #report(limitMs: number, outer: AbortSignal): Promise<void> {
-    const { status, output } = this.#outcome;
-    await limited(this.#means.io, limitMs, outer, (signal) => {
+    const { io } = this.#means;
+    const outcome = this.#outcome;
+    await limited(io, limitMs, outer, async (signal) => {
       // A request whose reply is lost may have had its effect.
-      this.wasOffered ||= status !== "critical";
-      return this.#target.report(status, output, signal);
+      this.wasOffered ||= outcome.status !== "critical";
+      await this.#instance.report(outcome, signal);
+      const { status, isAdvice = false } = outcome;
+      const stated = this.#stated;
+      const isOld = io.now() - stated.atMs >= this.#instance.forgetMs / 2;
+      const isDue = status === "critical" && (isOld || isAdvice !== stated.isAdvice);
+      if (isDue) await this.#instance.restate(outcome, signal);
+      if (isDue || status !== "critical") this.#stated = { isAdvice, atMs: io.now() };
     });
+  }
+
+  /** The program runs by now, so this can only warn. */
+  async #tellOfChangingAgents(): Promise<void> {
+    const { service, say } = this.#options;
+    await requireFixedAgents(this.#means, "name", service.Name).catch(({ message }: Error) => say(message));
   }
 
   async #tellHealthy(outer: AbortSignal): Promise<void> {
     if (this.#told === "passing") return;
-    const { io, client } = this.#means;
     const { id } = this;
-    const local = await limited(io, RENEW_RETRY_MS, outer, (signal) =>
-      client.agent.serviceHealth(id, { signal }),
-    ).catch(() => null);
-    const isHeld = local?.Checks?.some(({ CheckID }) => CheckID === serviceMaintenanceId(id));
+    const isHeld = await limited(this.#means.io, RENEW_RETRY_MS, outer, (signal) =>
+      this.#instance.isInMaintenance(signal),
+    ).catch(() => false);
     const hint = isHeld ? `, but in maintenance. End that with: proconsul services drain -end -id=${id}` : "";
     this.#tell("passing", `${id} is registered as healthy${hint}`);
   }

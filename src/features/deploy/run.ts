@@ -5,6 +5,7 @@ import { printableLine } from "../../cli/escape-control-characters.ts";
 import type { RegisteredService } from "../../client/registration/place.ts";
 import { requireSameMachine } from "../../client/registration/same-machine.ts";
 import type { FlagValues } from "../../config/flag-parser.ts";
+import { meansOf } from "./agents.ts";
 import { durationFlag, durationText, graceFlag, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
 import { type Grace, graceOf, MARGIN_MS } from "./grace.ts";
 import { Presence } from "./presence.ts";
@@ -87,7 +88,9 @@ refuses the service at the start.`,
       address: service.Address,
       port: service.Port,
     });
-    const means = { io, client: await call.client() };
+    const means = await meansOf(call);
+    if (means.agents.length > 1 && service.Address === undefined)
+      throw new UsageError(`With several agents, give the -address at which callers reach ${service.Name}`);
     if (service.Port !== undefined && service.Address === undefined)
       await requireSameMachine(means.client.transport.identity({}).base, service.Name).catch(() => {
         throw new UsageError(

@@ -115,7 +115,7 @@ test("an app's own rights are enough, and instances that ACLs hide do not count"
   assert.deepEqual([refused.code, /ACLs hide other instances/.test(refused.err)], [2, true]);
   const token = await stage.token('service "web" { policy = "write" } node_prefix "" { policy = "read" }');
   const drain = await stage.run(`services drain -id=a -token=${token}`);
-  assert.deepEqual([drain.code, /DNS TTL could not be read/.test(drain.err)], [0, true]);
+  assert.deepEqual([drain.code, /DNS TTL/.test(drain.err)], [0, false]);
   // The other node's instance has the same ID.
   assert.equal((await stage.run(`services wait -id=a -timeout=1s -token=${token}`)).code, 2);
   assert.equal((await stage.run(`services drain -id=a -end -token=${token}`)).code, 0);

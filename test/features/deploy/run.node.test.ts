@@ -27,7 +27,6 @@ test("the instance is healthy only while its check passes, and says why not", as
 test("on SIGTERM the last instance leaves, and the program gets the signal after the grace", async (t) => {
   const stage = await stageOf(t);
   const run = await healthy(stage);
-  await stage.put("agent/service/maintenance/web?enable=true");
   run.signal("SIGTERM");
   await stage.advance(100);
   assert.deepEqual([await stage.ids(""), await stage.checkIds()], [[], []]);

@@ -1,0 +1,253 @@
+// The record of a program under `run`, at one agent or at one of several. DESIGN.md says what outlives the program.
+import type { CheckOutcome } from "../../check/alias.ts";
+import type { CommandClient } from "../../client/command-client.ts";
+import { atAgent, type AgentTarget } from "../../client/registration/at-agent.ts";
+import { MovingTarget } from "../../client/registration/moving.ts";
+import { addressOf, idWith, type RegisteredService, type RegistrationTarget } from "../../client/registration/place.ts";
+import { HEDGE_MS } from "../../client/retries-and-timeouts.ts";
+import type { ClientError } from "../../client/transport.ts";
+import type { AgentServiceHealth, ServiceEntry } from "../../client/types.ts";
+import { errorMeans } from "../../types/error-phrases.ts";
+import { askAll, type LocalCopy } from "./agents.ts";
+import { isDiscovered, isHealthy, limited, maintenanceOf, markOf, type Means, untilCatalog } from "./catalog.ts";
+import { durationText } from "./flags.ts";
+
+const FORGET_MIN_MS = 60_000;
+/** How long an instance in maintenance waits for its successor. */
+const KEPT_MS = 86_400_000;
+/** The name of the check whose program has ended. Unlike its output, that survives a restart of the agent. */
+const ENDED = "The program has ended";
+const STOPPED = "The program was stopped during maintenance. Its successor will stay in maintenance";
+
+const hasEnded = ({ Checks }: AgentServiceHealth): boolean => (Checks ?? []).some(({ Name }) => Name === ENDED);
+
+/** One agent, and the instance's registration there. */
+interface Home {
+  readonly client: CommandClient;
+  readonly copy: AgentTarget;
+}
+
+/** What the agents and the catalog hold about one program. Its methods throw ClientError, or their signal's reason. */
+export class Instance {
+  /** How long it may be critical before its agent removes it. */
+  readonly forgetMs: number;
+  readonly #means: Means;
+  readonly #service: RegisteredService;
+  readonly #mark: string;
+  readonly #target: RegistrationTarget;
+  /** The agent that has taken the last report. */
+  #home: Home | undefined;
+  #hasOldCopies = false;
+
+  constructor(means: Means, service: RegisteredService, ttlMs: number) {
+    const { io, client, agents } = means;
+    this.forgetMs = Math.max(FORGET_MIN_MS, 10 * ttlMs);
+    this.#means = means;
+    this.#service = service;
+    this.#mark = io.random(4).toHex();
+    const times = { TTL: durationText(ttlMs), DeregisterCriticalServiceAfter: durationText(this.forgetMs) };
+    const targetAt = (at: CommandClient): RegistrationTarget => {
+      const home = { client: at, copy: atAgent(at.transport, service, this.#mark, times, [], true) };
+      return {
+        get id() {
+          return home.copy.id;
+        },
+        report: (status, output, signal) => this.#reportTo(home, { status, output }, signal),
+        leave: (signal) => home.copy.leave(signal),
+      };
+    };
+    this.#target =
+      agents.length === 1
+        ? targetAt(client)
+        : new MovingTarget({
+            transport: client.transport,
+            places: agents.map((at) => ({
+              address: at.transport.identity({}).base,
+              agent: at.transport,
+              copy: targetAt(at),
+            })),
+            service,
+            ttlMs,
+            now: () => io.now(),
+            sleep: (ms, signal) => io.sleep(ms, signal),
+            background: true,
+          });
+  }
+
+  /** Its present ID. */
+  get id(): string {
+    return this.#target.id;
+  }
+
+  /** Registers it if necessary, and gives its status. */
+  async report({ status, output }: CheckOutcome, signal: AbortSignal): Promise<void> {
+    await this.#target.report(status, output, signal);
+    if (!this.#hasOldCopies) return;
+    // Without a leader this cannot work yet, which must not delay the heartbeats.
+    await limited(this.#means.io, HEDGE_MS, signal, (inner) => this.#dropOldCopies(status, inner)).catch(() => {});
+  }
+
+  /**
+   * Registers it again after a report. While a check stays critical, its agent holds back a new output, and in the
+   * end removes the instance with its maintenance mode. This prevents both.
+   */
+  async restate({ status, output }: CheckOutcome, signal: AbortSignal): Promise<void> {
+    await this.#home?.copy.registerAgain(status, output, signal);
+  }
+
+  /** Sleeps between reports. It ends early if the instance must move to another agent. */
+  pause(ms: number, signal: AbortSignal): Promise<void> {
+    return this.#target.pause?.(ms, signal) ?? this.#means.io.sleep(ms, signal);
+  }
+
+  /** Deregisters it, unless a successor has its ID. In maintenance, it stays for a successor. */
+  async leave(signal: AbortSignal): Promise<void> {
+    const { io, agents } = this.#means;
+    if (agents.length === 1) return this.#leaveAgents(signal);
+    // An agent that has died cannot tell the catalog.
+    await limited(io, HEDGE_MS, signal, (inner) => this.#leaveAgents(inner)).catch(() => {});
+    if (this.#home !== undefined) await this.#deregister((await this.#inCatalog(signal)).filter(isDiscovered), signal);
+  }
+
+  /** Leaves it behind as critical, so that people learn of the crash. */
+  async fail(output: string, signal: AbortSignal): Promise<void> {
+    // A program that could not have its port must not take the instance from the one that has it.
+    if (this.#home === undefined && (await this.#predecessors(signal)).some((each) => this.#isRunningHere(each)))
+      return;
+    try {
+      await this.report({ status: "critical", output }, signal);
+      await this.#end(output, await this.isInMaintenance(signal), signal);
+    } catch (error) {
+      // A successor has its ID.
+      if ((error as ClientError).status !== 409) throw error;
+    }
+  }
+
+  /** Waits until the catalog no longer offers it. */
+  async untilGone(signal: AbortSignal): Promise<void> {
+    await untilCatalog(this.#means, this.#service.Name, signal, ({ value }) =>
+      value.filter(isDiscovered).every((entry) => markOf(entry) !== this.#mark),
+    );
+  }
+
+  /** Whether its agent has it in maintenance. */
+  async isInMaintenance(signal: AbortSignal): Promise<boolean> {
+    const own = await this.#atHome(signal);
+    return own !== undefined && maintenanceOf(own) !== undefined;
+  }
+
+  /** The address of its node. Undefined until both are registered. */
+  async nodeAddress(signal: AbortSignal): Promise<string | undefined> {
+    const node = (await this.#atHome(signal))?.Checks?.[0]?.Node;
+    if (node === undefined) return undefined;
+    return (await this.#means.client.catalog.node(node, { consistency: "stale", signal })).value?.Node.Address;
+  }
+
+  async #reportTo(home: Home, { status, output }: CheckOutcome, signal: AbortSignal): Promise<void> {
+    if (home === this.#home) return void (await home.copy.report(status, output, signal));
+    const isMove = this.#home !== undefined;
+    const { maintenance, replaced } = await (isMove ? this.#leftBehind(signal) : this.#succeed(home, signal));
+    if (maintenance !== undefined) {
+      await home.copy.report("critical", output, signal);
+      await home.client.agent.serviceMaintenance(home.copy.id, true, maintenance, { signal });
+    }
+    await home.copy.report(status, output, signal);
+    this.#home = home;
+    this.#hasOldCopies ||= isMove;
+    await Promise.allSettled(replaced.map(({ at, Service }) => at.agent.deregisterService(Service.ID, { signal })));
+  }
+
+  /** Makes room for the first registration. A predecessor with this address at the same agent is simply overwritten. */
+  async #succeed(home: Home, signal: AbortSignal): Promise<Inheritance> {
+    const found = await this.#predecessors(signal);
+    const here = found.filter(({ Service }) => addressOf(Service) === addressOf(this.#service));
+    const replaced = here.filter(({ at }) => at !== home.client);
+    // Without a given ID, an instance in maintenance waits for a program at its own address.
+    const ended = found.find((each) => hasEnded(each) && (this.#service.ID || maintenanceOf(each) === undefined));
+    if (here.length === 0) await ended?.at.agent.deregisterService(ended.Service.ID, { signal });
+    return { maintenance: replaced.map(maintenanceOf).find((reason) => reason !== undefined), replaced };
+  }
+
+  /** Its last agent may be dead, so only the catalog knows what was set there. */
+  async #leftBehind(outer: AbortSignal): Promise<Inheritance> {
+    const copies = await limited(this.#means.io, HEDGE_MS, outer, (signal) => this.#inCatalog(signal, "stale")).catch(
+      () => [],
+    );
+    const latest = copies.toSorted((a, b) => b.Service.CreateIndex! - a.Service.CreateIndex!)[0];
+    return { maintenance: latest && maintenanceOf(latest), replaced: [] };
+  }
+
+  /** The instances of earlier processes that may have run with the same flags. */
+  async #predecessors(outer: AbortSignal): Promise<LocalCopy[]> {
+    const { Name, ID } = this.#service;
+    const found = await askAll(this.#means, outer, async (at, signal) =>
+      (await at.agent.serviceHealthByName(Name, { signal })).map((local) => ({ ...local, at })),
+    ).catch(ifForbidden([]));
+    const idsOf = (copy: LocalCopy): string[] =>
+      ID === undefined ? [Name, idWith(Name, addressOf(copy.Service)), idWith(Name, markOf(copy) ?? "")] : [ID];
+    return found.flat().filter((copy) => idsOf(copy).includes(copy.Service.ID) && markOf(copy) !== this.#mark);
+  }
+
+  #isRunningHere(copy: LocalCopy): boolean {
+    return addressOf(copy.Service) === addressOf(this.#service) && !hasEnded(copy);
+  }
+
+  async #leaveAgents(signal: AbortSignal): Promise<void> {
+    if (await this.isInMaintenance(signal)) await this.#end(STOPPED, true, signal);
+    else await this.#target.leave(signal);
+  }
+
+  async #end(output: string, isInMaintenance: boolean, signal: AbortSignal): Promise<void> {
+    const { copy } = this.#home!;
+    await copy.report("critical", output, signal);
+    const forgetAfter = durationText(isInMaintenance ? KEPT_MS : this.forgetMs);
+    await copy.registerAgain("critical", output, signal, { Name: ENDED, DeregisterCriticalServiceAfter: forgetAfter });
+  }
+
+  /** After a move, the catalog would list it at a dead agent until that returns. */
+  async #dropOldCopies(status: CheckOutcome["status"], signal: AbortSignal): Promise<void> {
+    const own = await this.#atHome(signal);
+    const copies = await this.#inCatalog(signal);
+    const present = copies.find(({ Node }) => Node.Node === own?.Checks?.[0]?.Node);
+    if (present === undefined || (status === "passing" && !isHealthy(present) && copies.some(isHealthy))) return;
+    await this.#deregister(
+      copies.filter((each) => each !== present),
+      signal,
+    );
+    this.#hasOldCopies = false;
+  }
+
+  async #atHome(signal: AbortSignal): Promise<AgentServiceHealth | undefined> {
+    const local = await this.#home?.client.agent.serviceHealth(this.#home.copy.id, { signal }).catch(ifForbidden(null));
+    return local && markOf(local) === this.#mark ? local : undefined;
+  }
+
+  async #inCatalog(signal: AbortSignal, consistency: "stale" | "consistent" = "consistent"): Promise<ServiceEntry[]> {
+    const { value } = await this.#means.client.health.service(this.#service.Name, { consistency, signal });
+    return value.filter((entry) => markOf(entry) === this.#mark);
+  }
+
+  /** This needs only `service:write`, on any node. */
+  async #deregister(entries: readonly ServiceEntry[], signal: AbortSignal): Promise<void> {
+    for (const { Node, Service } of entries)
+      await this.#means.client.catalog
+        .deregister({ Node: Node.Node, ServiceID: Service.ID }, { signal })
+        .catch((error: unknown) => errorMeans(error, "not-registered") || Promise.reject(error as Error));
+  }
+}
+
+/** What a new registration takes over from others. */
+interface Inheritance {
+  /** The reason, if the instance must be in maintenance. */
+  readonly maintenance: string | undefined;
+  /** To be deregistered once the new one is there. */
+  readonly replaced: readonly LocalCopy[];
+}
+
+/** A proxy may forbid the routes for an agent's view of health. The instance then does without. */
+const ifForbidden =
+  <T>(fallback: T) =>
+  (error: ClientError): T => {
+    if (error.status !== 403) throw error;
+    return fallback;
+  };
