@@ -1,18 +1,20 @@
 // Locates the agent: flags first, then the environment, then http://127.0.0.1:8500. Variable names follow
 // https://developer.hashicorp.com/consul/commands#environment-variables
-import type { CommandClient } from "../client/command-client.ts";
-import { createClient } from "../client/command-client.ts";
 import type { ClientOptions } from "../client/app-client.ts";
+import type { TokenSource } from "../client/transport.ts";
 import { asciiFileText } from "../config/file-text.ts";
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import { parseBool } from "../util/parse-bool.ts";
 import { agentUrl } from "../util/agent-url.ts";
 import { utf8 } from "../util/bytes.ts";
 import { withoutOwnSecret } from "../util/shown-path.ts";
-import { CliError } from "./cli-error.ts";
+import { CliError, UsageError } from "./cli-error.ts";
 import type { CliIo, Fetch, CliTransportOptions } from "./io.ts";
 
 const group = "HTTP API Options";
+const ADDRESSES_MAX = 10;
+/** One address whose commas are in its path. A further address would have a colon, before its port. */
+const WITH_PATH = /^(?:unix:\/\/|(?:\w+:\/\/)?[^,/]+\/(?!\/))[^:]*$/i;
 
 /** The flags of every command that talks to an agent. */
 export const connectionFlags: readonly FlagSpec[] = [
@@ -22,7 +24,7 @@ export const connectionFlags: readonly FlagSpec[] = [
     placeholder: "address",
     group,
     usage:
-      "Address and port of the agent: an IP address or a DNS name, optionally prefixed with http:// or https://, or unix:// and the path of a socket. Also CONSUL_HTTP_ADDR. The default is http://127.0.0.1:8500. CONSUL_HTTP_SSL=true turns TLS on for any address.",
+      "Address and port of the agent: an IP address or a DNS name, optionally prefixed with http:// or https://, or unix:// and the path of a socket. Also CONSUL_HTTP_ADDR. The default is http://127.0.0.1:8500. CONSUL_HTTP_SSL=true turns TLS on for any address. Unless the command must go to one particular agent, the flag also takes several addresses, separated by commas, and uses one that answers.",
   },
   {
     name: "token",
@@ -36,7 +38,8 @@ export const connectionFlags: readonly FlagSpec[] = [
     type: "string",
     placeholder: "path",
     group,
-    usage: "File that holds the ACL token. Also CONSUL_HTTP_TOKEN_FILE.",
+    usage:
+      "File that holds the ACL token. A command that keeps running follows its changes. Also CONSUL_HTTP_TOKEN_FILE.",
   },
   {
     name: "ca-file",
@@ -129,29 +132,56 @@ export interface ConnectionSettings {
 /** What is needed to resolve the settings. */
 export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" | "fetch" | "transport">;
 
-/** Creates a command's client. @throws CliError as `resolveConnection` does. */
-export async function connect(io: CliIo, flags: FlagValues, address?: string): Promise<CommandClient> {
-  const addresses = address === undefined ? addressesOf(io, flags) : [address];
-  const connection = await connectionOf(io, flags, addresses[0]);
-  const options = { ...connection, ...(connection.fetch as Fetch).light };
-  if (addresses.length === 1) return createClient(options);
-  const { clientOfList } = await import("./address-list.ts");
-  const urls = addresses.map((each) => locate(each, io.env.CONSUL_HTTP_SSL).url);
-  return clientOfList({ ...options, address: undefined, addresses: urls });
+/** How a command reaches one agent. A token from a file is a function, which returns the present one. */
+export interface Connection extends ClientOptions<TokenSource> {
+  address: string;
+  fetch: Fetch;
 }
 
-/** The addresses in `-http-addr`, or else the one in the environment. */
+/** The present token of a connection, or "". */
+export async function tokenOf({ token }: Pick<Connection, "token">): Promise<string> {
+  return (typeof token === "function" ? await token() : token) ?? "";
+}
+
+/** The addresses in `-http-addr`, or else the one in the environment. @throws CliError if they are invalid. */
 export function addressesOf({ env }: CliIo, flags: FlagValues): readonly string[] {
   const given = flags.string("http-addr");
-  return given ? given.split(",").map((each) => each.trim()) : [env.CONSUL_HTTP_ADDR || "127.0.0.1:8500"];
+  if (!isList(given)) return [given || addressIn(env) || "127.0.0.1:8500"];
+  const entries = given.split(",").map((entry) => entry.trim());
+  // An empty address would mean the local agent, and usually comes from an unset variable.
+  if (entries.includes("")) throw new UsageError("-http-addr has an empty entry: fill it, or remove its comma");
+  const places = entries.map((entry) => locate(entry, env.CONSUL_HTTP_SSL));
+  if (places.some(({ unixSocket }) => unixSocket !== undefined))
+    throw new UsageError("A Unix socket cannot be part of a list in -http-addr: give it alone");
+  if (new Set(places.map(({ url }) => url.startsWith("https:"))).size > 1)
+    throw new UsageError(
+      "-http-addr mixes HTTPS and plain HTTP, so a failover could expose the token: write https:// before each address",
+    );
+  const urls = places.map(({ url }) => url.replace(/\/+$/, ""));
+  const distinct = entries.filter((_, at) => urls.indexOf(urls[at]!) === at);
+  if (distinct.length > ADDRESSES_MAX)
+    throw new UsageError(`-http-addr takes at most ${ADDRESSES_MAX} addresses: list only the servers`);
+  return distinct;
 }
 
-/** Resolves a command's connection flags. @throws CliError as `resolveConnection` does. */
-export async function connectionOf(io: CliIo, flags: FlagValues, address?: string): Promise<ClientOptions> {
+const isList = (given: string): boolean => given.includes(",") && !WITH_PATH.test(given);
+
+function addressIn({ CONSUL_HTTP_ADDR: address = "" }: CliIo["env"]): string {
+  if (!isList(address)) return address;
+  throw new CliError(
+    "CONSUL_HTTP_ADDR takes one address, because other programs read it too. Give a list with -http-addr, or to the client as addresses.",
+  );
+}
+
+/**
+ * Resolves a command's connection flags for one address. A file may be a pipe, so call this only once.
+ * @throws CliError as `resolveConnection` does.
+ */
+export async function connectionOf(io: CliIo, flags: FlagValues, address: string): Promise<Connection> {
   refuseTenancy("namespace", flags.string("namespace") || io.env.CONSUL_NAMESPACE);
   refuseTenancy("partition", flags.string("partition") || io.env.CONSUL_PARTITION);
-  return resolveConnection(io, {
-    address: address ?? flags.string("http-addr"),
+  const settings = {
+    address,
     token: flags.string("token"),
     tokenFile: flags.string("token-file"),
     datacenter: flags.string("datacenter"),
@@ -160,13 +190,22 @@ export async function connectionOf(io: CliIo, flags: FlagValues, address?: strin
     certFile: flags.string("client-cert"),
     keyFile: flags.string("client-key"),
     serverName: flags.string("tls-server-name"),
-  });
+  };
+  const connection = await agentOf(io, settings);
+  const { token, path, isFallback } = await resolveToken(io, settings);
+  if (!path) return { ...connection, token };
+  const file = new (await import("./token-file.ts")).TokenFile(io, path, token, isFallback);
+  return { ...connection, token: () => file.token() };
 }
 
 /** @throws CliError if an address, file or variable is invalid, or the runtime lacks the transport. */
 export async function resolveConnection(io: ConnectionIo, settings: ConnectionSettings): Promise<ClientOptions> {
+  return { ...(await agentOf(io, settings)), token: (await resolveToken(io, settings)).token };
+}
+
+async function agentOf(io: ConnectionIo, settings: ConnectionSettings): Promise<Omit<Connection, "token">> {
   const { env } = io;
-  const { url: address, ...socket } = locate(settings.address || env.CONSUL_HTTP_ADDR, env.CONSUL_HTTP_SSL);
+  const { url: address, ...socket } = locate(settings.address || addressIn(env), env.CONSUL_HTTP_SSL);
   const transport: CliTransportOptions = socket;
   if (address.startsWith("https:")) await readTls(io, settings, transport);
   const headers: Record<string, string> = {};
@@ -174,21 +213,22 @@ export async function resolveConnection(io: ConnectionIo, settings: ConnectionSe
   if (auth) headers.Authorization = `Basic ${utf8(auth.includes(":") ? auth : `${auth}:`).toBase64()}`;
   return {
     address,
-    token: await resolveToken(io, settings),
     datacenter: settings.datacenter || undefined,
     headers,
     fetch: await openTransport(io, transport),
   };
 }
 
-function locate(given: string | undefined, ssl: string | undefined): ReturnType<typeof agentUrl> {
+/** The URL of an address, and its socket. @param ssl the value of CONSUL_HTTP_SSL. @throws CliError */
+export function locate(given: string | undefined, ssl: string | undefined): ReturnType<typeof agentUrl> {
   try {
     const place = agentUrl(given, ssl);
     if (URL.canParse(place.url)) return place;
   } catch (error) {
     throw new CliError(`Error connecting to Consul agent: ${(error as Error).message}`, { cause: error });
   }
-  throw new CliError(`Error connecting to Consul agent: bad address "${given}"`);
+  const hint = /\S[\s;]+\S/.test(`${given}`) ? ". In -http-addr, separate addresses with commas" : "";
+  throw new CliError(`Error connecting to Consul agent: bad address "${given}"${hint}`);
 }
 
 async function openTransport(io: ConnectionIo, options: CliTransportOptions): Promise<Fetch> {
@@ -210,10 +250,13 @@ function refuseTenancy(what: string, name: string | undefined): void {
 }
 
 /** Settings override the environment. Within each, a token file that is not empty overrides a literal token. */
-async function resolveToken(io: ConnectionIo, { token, tokenFile }: ConnectionSettings): Promise<string | undefined> {
-  const file = tokenFile || (token ? undefined : io.env.CONSUL_HTTP_TOKEN_FILE);
-  const fromFile = file && (await readText(io, file, "token file")).trim();
-  return fromFile || token || io.env.CONSUL_HTTP_TOKEN || undefined;
+async function resolveToken(
+  io: ConnectionIo,
+  { token, tokenFile }: ConnectionSettings,
+): Promise<{ token: string | undefined; path: string | undefined; isFallback: boolean }> {
+  const path = tokenFile || (token ? undefined : io.env.CONSUL_HTTP_TOKEN_FILE);
+  const fromFile = path && (await readText(io, path, "token file")).trim();
+  return { token: fromFile || token || io.env.CONSUL_HTTP_TOKEN || undefined, path, isFallback: !fromFile };
 }
 
 async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: CliTransportOptions): Promise<void> {

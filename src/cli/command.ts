@@ -1,6 +1,6 @@
 // The command interface and the context that a command runs in. command-table.ts lists the commands; run.ts has the
 // argument parsing, help and error handling that they share.
-import type { CommandClient } from "../client/command-client.ts";
+import { type CommandClient, createClient } from "../client/command-client.ts";
 import type { ReadOptions } from "../client/transport.ts";
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import type { Feature } from "../http/feature.ts";
@@ -9,7 +9,8 @@ import type { LeftOut } from "../types/left-out.ts";
 import { utf8 } from "../util/bytes.ts";
 import { formatMoment, parseAgeMs } from "../util/moment.ts";
 import { CliError, UsageError } from "./cli-error.ts";
-import { addressesOf, connect } from "./agent-address-and-token.ts";
+import type { AgentList } from "./agent-list.ts";
+import { addressesOf, type Connection, connectionOf, locate } from "./agent-address-and-token.ts";
 import type { CliIo } from "./io.ts";
 import { parseLocalMoment } from "./moment.ts";
 import { printable, printableLine } from "./escape-control-characters.ts";
@@ -31,10 +32,13 @@ export interface CliCommand {
   readonly help?: string;
   readonly flags?: readonly FlagSpec[];
   /**
-   * The command talks to an agent, so it also takes the connection flags. Any agent can answer one about the
-   * "datacenter", so there `-http-addr` takes a list. One about an "agent" refuses a list.
+   * The command talks to an agent, so it also takes the connection flags. The value says what it does with a list in
+   * `-http-addr`:
+   * - "datacenter": it fails over.
+   * - "any-agent": it stays with the first agent that answers, because its requests belong together.
+   * - "agent": it refuses the list, because it matters which agent it reaches.
    */
-  readonly http?: "datacenter" | "agent";
+  readonly http?: "datacenter" | "any-agent" | "agent";
   /** It only reads data that the journal keeps, so it also takes `-at`. */
   readonly past?: boolean;
   /** It changes nothing and may print for long, so it ends with its reader, as after `| head`. Others finish. */
@@ -84,12 +88,15 @@ export class Invocation {
   readonly io: CliIo;
   readonly flags: FlagValues;
   readonly features: CliFeatures;
-  readonly #readsPast: boolean;
-  #client: Promise<CommandClient> | null = null;
+  readonly #command: CliCommand;
+  #resolved: Promise<Connection> | undefined;
+  #list: Promise<AgentList> | undefined;
+  #address: string | undefined;
+  #client: CommandClient | undefined;
 
-  constructor(io: CliIo, flags: FlagValues, features: CliFeatures, readsPast: boolean = false) {
+  constructor(io: CliIo, flags: FlagValues, features: CliFeatures, command: CliCommand) {
     this.features = features;
-    this.#readsPast = readsPast;
+    this.#command = command;
     this.io = io;
     this.flags = flags;
   }
@@ -123,15 +130,52 @@ export class Invocation {
     return addressesOf(this.io, this.flags);
   }
 
-  /** Creates the client on first use. With a list, it fails over. @throws CliError if a setting is invalid. */
-  client(): Promise<CommandClient> {
-    this.#client ??= connect(this.io, this.flags);
-    return this.#client;
+  /** @param what names the command, or the form of it that needs this. @throws UsageError if a list is given. */
+  requireOneAgent(what: string = this.#command.name): void {
+    if (this.addresses.length > 1)
+      throw new UsageError(
+        `"${what}" must go to one particular agent, and with a list it could reach any. Give -http-addr one address.`,
+      );
   }
 
-  /** Creates a client for one of `addresses` alone. @throws CliError if a setting is invalid. */
-  clientAt(address: string): Promise<CommandClient> {
-    return connect(this.io, this.flags, address);
+  /** One of `addresses`. With a list, its agent has answered. @throws CliError, or ClientError if none does. */
+  async address(): Promise<string> {
+    const { addresses } = this;
+    if (addresses.length === 1) return addresses[0]!;
+    const list = await this.#agents();
+    return this.#command.http === "any-agent" ? (this.#address ??= await list.find()) : list.find();
+  }
+
+  /** How to reach one agent. @param address is one of `addresses`, or replaces them all. @throws as `address` does. */
+  async connection(address?: string): Promise<Connection> {
+    address ??= await this.address();
+    // The addresses of a list differ in nothing else.
+    const shared = await (this.#resolved ??= connectionOf(this.io, this.flags, address));
+    return { ...shared, address: locate(address, this.io.env.CONSUL_HTTP_SSL).url };
+  }
+
+  /** Creates the client on first use. @throws as `address` does. */
+  async client(): Promise<CommandClient> {
+    return (this.#client ??= await this.clientIn(this.flags.string("datacenter")));
+  }
+
+  /** Creates a client like `client`, for another datacenter. "" is the agent's own. */
+  async clientIn(name: string): Promise<CommandClient> {
+    const datacenter = name || undefined;
+    if (this.#command.http === "datacenter" && this.addresses.length > 1)
+      return (await this.#agents()).client(datacenter);
+    return clientOf({ ...(await this.connection()), datacenter });
+  }
+
+  /** Creates a client for one address alone, which `connection` describes. */
+  async clientAt(address: string): Promise<CommandClient> {
+    return clientOf(await this.connection(address));
+  }
+
+  #agents(): Promise<AgentList> {
+    return (this.#list ??= import("./agent-list.ts").then(async ({ AgentList }) => {
+      return new AgentList(this.io, await Promise.all(this.addresses.map((each) => this.connection(each))));
+    }));
   }
 
   /** The bytes of a file, or of standard input for "-". @throws CliError */
@@ -161,7 +205,7 @@ export class Invocation {
 
   /** The read options implied by `-stale` and `-at`. */
   get reads(): ReadOptions {
-    const at = this.#readsPast ? this.moment("at") : undefined;
+    const at = this.#command.past ? this.moment("at") : undefined;
     return { ...(this.flags.bool("stale") && { consistency: "stale" }), ...(at !== undefined && { at }) };
   }
 
@@ -191,3 +235,5 @@ export class Invocation {
     return first;
   }
 }
+
+const clientOf = (connection: Connection): CommandClient => createClient({ ...connection, ...connection.fetch.light });

@@ -96,7 +96,10 @@ async function runCommand(
   if (ignored !== null) io.stderr(`${ignored}\n`);
   if (command.streams) io.endWithReader?.();
   try {
-    return await command.run(new Invocation(io, parsed.flags, features, command.past));
+    const call = new Invocation(io, parsed.flags, features, command);
+    // Some commands can do without an agent, and then ignore the environment's address.
+    if (command.http === "agent" && parsed.flags.string("http-addr")) call.requireOneAgent();
+    return await command.run(call);
   } catch (error) {
     if (error instanceof UsageError) io.stderr(`${printable(error.message)}\n${helpHint(command)}\n`);
     else if (error instanceof CliError || error instanceof OperationalError) io.stderr(`${printable(error.message)}\n`);

@@ -98,8 +98,9 @@ export class PayloadTransfer {
   }
 
   get #agent(): string {
-    // Without the user and password that the address may hold.
-    return `the agent at ${new URL(this.#transport.identity({}).base).host}`;
+    // A list's base names all its addresses. Each may hold a user and a password.
+    const urls = this.#transport.identity({}).base.split(/,(?=https?:\/\/)/);
+    return `the agent at ${urls.map((url) => new URL(url).host).join(" or ")}`;
   }
 
   get #movedBytes(): number {

@@ -7,7 +7,7 @@ import { kvRequests, type KvRequests } from "./kv/requests.ts";
 import { kvVerbs, type KvVerbs } from "./kv/verbs.ts";
 import { sessionArea, type SessionArea } from "./api/session.ts";
 import { statusArea, type StatusArea } from "./api/status.ts";
-import { type Carrier, Transport, type TransportOptions } from "./transport.ts";
+import { type Carrier, type TokenSource, Transport, type TransportOptions } from "./transport.ts";
 import { type Txn, txnCall } from "./api/txn.ts";
 
 /** One member for each area of the API. */
@@ -22,7 +22,7 @@ export interface CommandClient extends AdminAreas {
 }
 
 /** Creates a client. This sends no requests. */
-export function createClient(options: TransportOptions = {}, carrier?: Carrier): CommandClient {
+export function createClient(options: TransportOptions<TokenSource> = {}, carrier?: Carrier): CommandClient {
   // A command waits for as long as its user does, like those of Consul.
   const transport = new Transport({ silenceMs: Infinity, ...options }, undefined, carrier, keysOf(options));
   return {

@@ -57,10 +57,11 @@ code is 2 when the command failed on a node.`,
     const client = await call.client();
     const { Config } = (await client.agent.self()).value;
     const node = await sessionNode(call, client, Config.Datacenter);
+    const outlives = call.addresses.length > 1 && { NodeChecks: [], OutlivesNode: true };
     return call.interruptible(async (signal) => {
       const session = await holdSession(
         client.session,
-        { Name: "Remote Exec", Behavior: "delete", ...(node === null ? {} : { Node: node }) },
+        { Name: "Remote Exec", Behavior: "delete", ...(node === null ? {} : { Node: node }), ...outlives },
         SESSION_TTL_MS,
         { sleep: (ms, aborted) => io.sleep(ms, aborted), now: () => io.now() },
       );

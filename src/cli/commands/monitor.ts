@@ -2,6 +2,7 @@
 import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
+import { lastingStream } from "../lasting-stream.ts";
 
 export const monitor: CliCommand = {
   name: "monitor",
@@ -21,11 +22,12 @@ level may be below the one the agent itself logs at.`,
   streams: true,
   async run(call) {
     const { agent } = await call.client();
+    const connection = await call.connection();
     return call.interruptible(async (signal) => {
       try {
         const logLevel = call.flags.string("log-level", "info");
-        const lines = await agent.monitor({ logLevel, logJson: call.flags.bool("log-json"), signal });
-        for await (const chunk of lines) call.io.stdout(chunk);
+        const options = { logLevel, logJson: call.flags.bool("log-json"), signal };
+        for await (const chunk of lastingStream(connection, () => agent.monitor(options))) call.io.stdout(chunk);
       } catch (error) {
         if (signal.aborted) return 0;
         throw new CliError(`Error starting monitor: ${errorText(error)}`, { cause: error });

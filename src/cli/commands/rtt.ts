@@ -21,6 +21,7 @@ the agent's own.
   async run(call) {
     const { args, flags } = call;
     if (args.length === 0) throw new UsageError("One or two node names must be specified");
+    if (args.length === 1) call.requireOneAgent("rtt with one node");
     const wan = flags.bool("wan");
     const client = await call.client();
     const from = args[0] as string;

@@ -115,7 +115,7 @@ become valid and which are revoked. -dry-run shows both beforehand.`,
       usage: "Only says what would happen to access, and what replication would undo. Nothing is restored.",
     },
   ],
-  http: "datacenter",
+  http: "any-agent",
   async run(call) {
     const bytes = await openSnapshot(call, call.operand("FILE"));
     const client = await call.client();

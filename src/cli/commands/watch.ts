@@ -16,6 +16,11 @@ import { errorText } from "../error-text.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "given to the handler as ExpiresAt" }>;
 
+/** The types whose data each agent keeps for itself. */
+const AT_AGENT = ["agent_service", "connect_leaf", "event"];
+/** A blocking query leaves a silent agent only after its wait. */
+const FAILOVER_WAIT = "15s";
+
 export const watch: CliCommand = {
   name: "watch",
   synopsis: "Watches for changes",
@@ -56,12 +61,14 @@ with each new one.`,
   http: "datacenter",
   passthrough: true,
   async run(call) {
+    const type = call.flags.string("type");
+    if (AT_AGENT.includes(type)) call.requireOneAgent(`watch -type=${type}`);
     const client = await call.client();
     const read = watched(call, client);
     // Fail now if the agent is unreachable, instead of retrying.
     await client.agent.self();
     // Retrying would not help either if the servers have no certificate authority.
-    if (call.flags.string("type").startsWith("connect_")) await client.ca.roots();
+    if (type.startsWith("connect_")) await client.ca.roots();
     return call.interruptible((signal) => follow(call, read, signal));
   },
 };
@@ -72,6 +79,7 @@ async function follow(call: Invocation, read: Watched<unknown>, interrupted: Abo
   const type = flags.string("type");
   const changes = watchChanges(read, {
     signal: interrupted,
+    wait: call.addresses.length > 1 ? FAILOVER_WAIT : undefined,
     sleep: (ms, signal) => io.sleep(ms, signal),
     onError: (error, retryMs) =>
       call.warn(`consul.watch: Watch (type: ${type}) errored: ${errorText(error)}, retry in ${retryMs / 1000}s`),

@@ -73,9 +73,9 @@ test("with ACLs, the web page's API names the agent's node only to a token that 
 });
 
 test("`proconsul ui` accepts its login code once, and forwards only logged-in requests to the agent", async () => {
-  const fetch = async (url: string, init: RequestInit) =>
+  const fetch = async (url: string, init: RequestInit = {}) =>
     new Response(`${url} ${new Headers(init.headers).get("x-consul-token")}`);
-  const proxy = pageProxy({ address: "http://agent", token: "secret", fetch }, "code", "pass");
+  const proxy = pageProxy(async () => ({ address: "http://agent", token: "secret", fetch }), "code", "pass");
   const ask = async (path: string, given: string): Promise<string | number> => {
     const response = await proxy(
       new Request(`http://127.0.0.1${path}`, { method: "POST", headers: { "X-Proconsul-Pass": given } }),
@@ -95,7 +95,7 @@ test("`proconsul ui` accepts its login code once, and forwards only logged-in re
 test("`proconsul ui` passes on the agent's Date header, by which the page counts down", async () => {
   const date = new Date(0).toUTCString();
   const fetch = async () => new Response("", { headers: { date } });
-  const proxy = pageProxy({ address: "http://agent", token: "", fetch }, "code", "pass");
+  const proxy = pageProxy(async () => ({ address: "http://agent", token: "", fetch }), "code", "pass");
   const reply = await proxy(new Request("http://127.0.0.1/v1/a", { headers: { "X-Proconsul-Pass": "pass" } }));
   assert.equal(reply.headers.get("date"), date);
 });

@@ -45,6 +45,7 @@ acl.enable_token_persistence is on. TOKEN is a secret, "@path" for a file,
     replication                         for copying from the primary datacenter
     config_file_service_registration    for services in configuration files
     dns                                 for DNS questions`,
+  http: "agent",
   goal: "set ACL token",
   async act(call) {
     const [type, operand] = call.args;

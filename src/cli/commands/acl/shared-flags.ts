@@ -20,7 +20,7 @@ export interface FormattedResult {
   exitCode?: number;
 }
 
-interface Action<Result> extends Omit<CliCommand, "run" | "http"> {
+interface Action<Result> extends Omit<CliCommand, "run"> {
   /** Completes "Failed to" when the agent returns an error. */
   goal: string;
   act(call: Invocation, acl: AclArea): Promise<Result>;
@@ -40,8 +40,8 @@ export const descriptionFlag: FlagSpec = { name: "description", type: "string", 
 /** A command that does its own printing. `act` may return an exit code. */
 export function action({ goal, act, ...command }: Action<number | void>): CliCommand {
   return {
-    ...command,
     http: "datacenter",
+    ...command,
     async run(call) {
       try {
         return (await act(call, (await call.client()).acl)) ?? 0;

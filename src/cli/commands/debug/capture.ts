@@ -1,10 +1,11 @@
 // Records the files of a `debug` archive. A file that cannot be captured is reported, and the others continue.
-import type { ClientOptions } from "../../../client/app-client.ts";
 import { concat, text, utf8 } from "../../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../../util/json.ts";
+import type { Connection } from "../../agent-address-and-token.ts";
 import type { Invocation } from "../../command.ts";
 import { errorText } from "../../error-text.ts";
-import type { Fetch } from "../../io.ts";
+import { lastingStream } from "../../lasting-stream.ts";
+import { rawRequest } from "../../raw-request.ts";
 import { redactLog, redactValue } from "./redact.ts";
 
 /** What to record, and for how long. */
@@ -35,13 +36,13 @@ export class Capture {
   /** Why files are missing or incomplete, by name. */
   readonly errors: Record<string, string> = {};
   readonly #call: Invocation;
-  readonly #agent: ClientOptions;
+  readonly #agent: Connection;
   /** Ends the streams when the duration is over. */
   readonly #finished = new AbortController();
   /** Ends all other requests. */
   readonly #abandoned = new AbortController();
 
-  constructor(call: Invocation, agent: ClientOptions) {
+  constructor(call: Invocation, agent: Connection) {
     this.#call = call;
     this.#agent = agent;
   }
@@ -96,7 +97,7 @@ export class Capture {
     const chunks: Uint8Array[] = [];
     let bytes = 0;
     try {
-      for await (const chunk of (await this.#get(path, signal)).body ?? []) {
+      for await (const chunk of lastingStream(this.#agent, async () => (await this.#get(path, signal)).body)) {
         chunks.push(chunk);
         if ((bytes += chunk.length) > STREAM_BYTES_MAX) throw new Error("it is too large, and was cut short");
       }
@@ -109,10 +110,7 @@ export class Capture {
   }
 
   async #get(path: string, signal: AbortSignal): Promise<Response> {
-    const { address = "", token, fetch } = this.#agent;
-    const headers = new Headers(this.#agent.headers);
-    if (token) headers.set("X-Consul-Token", token);
-    const response = await (fetch as Fetch)(address.replace(/\/+$/, "") + path, { headers, signal });
+    const response = await rawRequest(this.#agent, path, { signal });
     if (!response.ok) throw new Error(`${response.status} (${(await response.text()).trim()})`);
     return response;
   }

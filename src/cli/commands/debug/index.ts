@@ -1,12 +1,10 @@
 // `debug`: records an agent for a while and writes an archive. https://developer.hashicorp.com/consul/commands/debug
-import { createClient } from "../../../client/command-client.ts";
 import { gzipWhole } from "../../../host/gzip-whole.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { packTar } from "../../../util/tar.ts";
 import { CliError, type CliCommand, type Invocation } from "../../command.ts";
-import { connectionOf } from "../../agent-address-and-token.ts";
 import { failed } from "../../error-text.ts";
 import { Capture, type CapturePlan, timeName } from "./capture.ts";
 
@@ -63,9 +61,8 @@ operator:read.`,
     const output = flags.string("output").replace(/\/+$|\.tar\.gz$/, "") || `consul-debug-${timeName(io.wall())}`;
     const path = isArchive ? `${output}.tar.gz` : output;
     if ((await io.stat(path)) !== null) throw new CliError(`${path} already exists: choose another -output`);
-    const connection = await connectionOf(io, flags);
-    const self = await createClient(connection).agent.self().catch(failed("Error querying target agent"));
-    const capture = new Capture(call, connection);
+    const self = await (await call.client()).agent.self().catch(failed("Error querying target agent"));
+    const capture = new Capture(call, await call.connection());
     const index = {
       Version: 2,
       AgentVersion: self.value.Config.Version,

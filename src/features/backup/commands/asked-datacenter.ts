@@ -1,7 +1,6 @@
 // `-datacenter` names the archive to read. It also chooses the servers to ask, but only if the agent knows that name.
-import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import type { Invocation } from "../../../cli/command.ts";
-import { type CommandClient, createClient } from "../../../client/command-client.ts";
+import type { CommandClient } from "../../../client/command-client.ts";
 import { ClientError, type RequestOptions } from "../../../client/transport.ts";
 
 /** The datacenter that a command talks to. */
@@ -15,11 +14,11 @@ export interface AskedDatacenter {
 /** A known datacenter is chosen even while it is down, so that an outage redirects no restore. @throws ClientError */
 export async function askedDatacenter(call: Invocation, options: RequestOptions = {}): Promise<AskedDatacenter> {
   const named = call.flags.string("datacenter").toLowerCase();
-  const local = await clientOf(call, "");
+  const local = await call.clientIn("");
   const [own = "", ...others] = (await local.catalog.datacenters(options)).value;
   const isLinked =
     named !== "" && named !== own && (others.includes(named) || (await copiesFrom(local, named, options)));
-  return { name: isLinked ? named : own, own, client: isLinked ? await clientOf(call, named) : local };
+  return { name: isLinked ? named : own, own, client: isLinked ? await call.clientIn(named) : local };
 }
 
 /** A server that has just started may not list its primary, or the source of its keys, yet. */
@@ -32,9 +31,4 @@ async function copiesFrom({ operator }: CommandClient, name: string, options: Re
     if (error instanceof ClientError && error.status === 403) return false;
     throw error;
   }
-}
-
-async function clientOf(call: Invocation, datacenter: string): Promise<CommandClient> {
-  if (datacenter === call.flags.string("datacenter")) return call.client();
-  return createClient({ ...(await connectionOf(call.io, call.flags)), datacenter: datacenter || undefined });
 }

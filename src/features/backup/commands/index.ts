@@ -56,6 +56,7 @@ ${WHERE}`,
   {
     ...shared,
     name: "backup restore",
+    http: "any-agent",
     synopsis: "Restores the datacenter from a backup (point-in-time restore)",
     help: `Restores the newest state in the archive, or the one at a moment. It waits
 for a leader, says what would change, and asks before it restores.

@@ -20,7 +20,7 @@ export async function openBackup(call: Invocation): Promise<number> {
   const { store } = await replayAsked(call, opened);
   const agent = Promise.withResolvers<(request: Request) => Promise<Response>>();
   const fetch: Fetch = async (url, init) => (await agent.promise)(new Request(url, init));
-  const page = await servePage(io, { address: "http://127.0.0.1", datacenter, fetch }, http, "http-port");
+  const page = await servePage(io, async () => ({ address: "http://127.0.0.1", datacenter, fetch }), http, "http-port");
   call.print(`Serving it read-only. Press Ctrl-C to stop. This link signs in one browser, once:
 
     ${page.link}

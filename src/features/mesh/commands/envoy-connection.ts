@@ -1,6 +1,6 @@
 // Reads the flags of `connect envoy` that name addresses and certificates. They mean what they mean in Consul, because
 // Nomad and existing scripts pass them.
-import { connectionOf, readCaDirectory } from "../../../cli/agent-address-and-token.ts";
+import { readCaDirectory, tokenOf } from "../../../cli/agent-address-and-token.ts";
 import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { failed } from "../../../cli/error-text.ts";
 import { ClientError } from "../../../client/transport.ts";
@@ -16,7 +16,9 @@ const USUAL_PORT = 8502;
 export async function agentForEnvoy(call: Invocation): Promise<Pick<BootstrapInput, "agent" | "tls" | "token">> {
   const { flags, io } = call;
   const { env } = io;
-  const { address = "", token = "" } = await connectionOf(io, flags);
+  const connection = await call.connection();
+  const { address } = connection;
+  const token = await tokenOf(connection);
   const ownCa = await authorities(
     call,
     flags.string("grpc-ca-file") || env.CONSUL_GRPC_CACERT,

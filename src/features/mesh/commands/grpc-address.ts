@@ -1,5 +1,5 @@
 // Finds an agent's gRPC port, for the commands that write a client's bootstrap.
-import { connectionOf } from "../../../cli/agent-address-and-token.ts";
+import { tokenOf } from "../../../cli/agent-address-and-token.ts";
 import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
@@ -69,13 +69,13 @@ export async function findGrpc(call: Invocation): Promise<AgentPlace> {
 
 /** The HTTP listener that the command uses. */
 export async function httpPlace(call: Invocation): Promise<AgentPlace> {
-  const { address, token = "" } = await connectionOf(call.io, call.flags);
-  const { hostname, port, protocol } = new URL(address!);
+  const connection = await call.connection();
+  const { hostname, port, protocol } = new URL(connection.address);
   const isTls = protocol === "https:";
   return {
     host: hostname.replace(/^\[(.*)\]$/, "$1"),
     port: Number(port) || (isTls ? 443 : 80),
-    token,
+    token: await tokenOf(connection),
     tls: isTls ? await tlsFiles(call, "") : null,
   };
 }

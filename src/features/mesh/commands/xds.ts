@@ -56,7 +56,7 @@ const status: CliCommand = {
 that they do not obey. It needs agent:read. With -service, it asks every agent of
 the datacenter for that service's sidecars and callers. The exit code is 2 if a
 client has rejected something, or denies traffic because of a problem.`,
-  http: "agent",
+  http: "datacenter",
   flags: [
     { name: "service", type: "string", placeholder: "name", usage: "Show this service's clients at all agents." },
     { name: "node", type: "string", placeholder: "name", usage: "With -service, ask only this node's agent." },
@@ -67,6 +67,7 @@ client has rejected something, or denies traffic because of a problem.`,
     const service = call.flags.string("service");
     const node = call.flags.string("node") || undefined;
     if (service === "" && node !== undefined) throw new UsageError("-node needs -service");
+    if (service === "") call.requireOneAgent("xds status without -service");
     const { agent } = await call.client();
     const { value } = await attempt<{ value: XdsClient[] | XdsServiceStatus }>("Failed to list the xDS clients", () =>
       service === "" ? agent.xdsClients() : agent.xdsService(service, { node }),

@@ -1,11 +1,9 @@
 // `migrate check`: reports what would move from a Consul, what would not, and which settings differ.
 import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { readConfigFiles } from "../../../cli/config-files.ts";
-import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { errorText, failed } from "../../../cli/error-text.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { fetchSnapshot, openSnapshot } from "../../../cli/snapshot-file.ts";
-import { createClient } from "../../../client/command-client.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
@@ -77,7 +75,7 @@ files in -config. Check one server and one client agent of each kind.
     },
     { name: "format", type: "string", placeholder: "format", usage: '"pretty" or "json". The default is pretty.' },
   ],
-  http: "agent",
+  http: "any-agent",
   async run(call) {
     const format = call.flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');
@@ -99,12 +97,15 @@ files in -config. Check one server and one client agent of each kind.
   },
 };
 
+const consulOf = async (call: Invocation): ReturnType<Invocation["client"]> =>
+  call.clientAt(call.args[0] || (await call.address()));
+
 async function snapshotOf(call: Invocation): Promise<Uint8Array> {
   const [address] = call.args;
   const file = call.flags.string("file");
   if (file !== "" && address !== undefined) throw new UsageError("Give either ADDRESS or -file");
   if (file !== "") return openSnapshot(call, file);
-  const client = createClient(await connectionOf(call.io, call.flags, address));
+  const client = await consulOf(call);
   return fetchSnapshot(call, client).catch((error: unknown) => {
     const advice = error instanceof ClientError && error.status === 403 ? "\nPass a management token with -token." : "";
     throw new CliError(`Error fetching Consul's snapshot: ${errorText(error)}${advice}`, { cause: error });
@@ -124,7 +125,7 @@ async function compare(call: Invocation, { rows }: ConsulState, config: AgentCon
   let SettingsUnknown = "a snapshot does not hold them, so give an ADDRESS instead of -file";
   try {
     if (call.flags.string("file") === "") {
-      const { agent } = createClient(await connectionOf(call.io, call.flags, call.args[0]));
+      const { agent } = await consulOf(call);
       settings = settingsIn((await agent.self()).value.DebugConfig);
       SettingsUnknown = settings.get("datacenter") === undefined ? "this agent does not show them" : "";
     }

@@ -1,7 +1,6 @@
 // `ui`: opens the web UI, signed in, for any Proconsul or Consul agent.
 import type { CliCommand } from "../../../cli/command.ts";
 import { UsageError } from "../../../cli/command.ts";
-import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { failed } from "../../../cli/error-text.ts";
 
 /** The `ui` command. */
@@ -22,13 +21,13 @@ The printed link signs in one browser, once.`,
     const { io, flags } = call;
     const port = flags.string("port", "0");
     if (!/^\d+$/.test(port) || Number(port) > 65_535) throw new UsageError("-port must be a number from 0 to 65535");
-    const agent = await connectionOf(io, flags);
     await (await call.client()).status.leader().catch(failed("Error connecting to Consul agent"));
     const { servePage } = await import("./page-proxy.ts");
-    const page = await servePage(io, agent, Number(port), "port");
+    const page = await servePage(io, () => call.connection(), Number(port), "port");
+    const { address } = await call.connection();
     await call.interruptible((signal) => {
       call.print(page.link);
-      call.warn(`Showing ${agent.address}. Press Ctrl-C to stop.`);
+      call.warn(`Showing ${address}. Press Ctrl-C to stop.`);
       if (!flags.bool("no-browser")) io.browse?.(page.link);
       return new Promise((resolve) => signal.addEventListener("abort", resolve));
     });

@@ -31,7 +31,7 @@ The machine may still be running. Agents that are off catch up when they return.
 Send it to a server, with a management token. It is safe to repeat. It exits
 with 2 if an agent or a datacenter needs your help. For a compromised server,
 see "authority replace".`,
-  http: "datacenter",
+  http: "agent",
   flagsAnywhere: true,
   flags: FLAGS,
   run: (call) => send(call, { Node: call.operand("NODE"), ReplaceAuthority: false, NewToken: "" }),
@@ -52,7 +52,7 @@ gossip key. -dry-run lists them.
 Send it to a server that you trust, with a management token. If it is
 interrupted, repeat it with the same flags. It exits with 2 if an agent, a
 datacenter or a token needs your help.`,
-  http: "datacenter",
+  http: "agent",
   flags: [
     {
       name: "stolen",

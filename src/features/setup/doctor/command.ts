@@ -34,7 +34,7 @@ there are none, but the agent could not be asked or a check could not be made.`,
       usage: `The agent's data directory, on a machine from "init". The default is ${DATA_DIR}.`,
     },
   ],
-  http: "datacenter",
+  http: "any-agent",
   async run(call) {
     const isJson = wantsJson(call.flags);
     // The report would mix this agent with the servers of another datacenter.
@@ -59,7 +59,7 @@ there are none, but the agent could not be asked or a check could not be made.`,
 async function keyOf(call: Invocation): Promise<string | undefined> {
   const given = call.flags.string("data-dir");
   if (given) return operatorKey(await call.readFile(`${given}/${FILES.settings}`, 'the settings of "init"'));
-  if (!LOCAL.test(call.flags.string("http-addr") || call.io.env.CONSUL_HTTP_ADDR || "")) return undefined;
+  if (!LOCAL.test(await call.address())) return undefined;
   return call.io.readFile(`${DATA_DIR}/${FILES.settings}`).then(operatorKey, () => undefined);
 }
 

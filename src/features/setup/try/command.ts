@@ -1,9 +1,9 @@
 // `try`: shows that a deployed datacenter really works, by using it. Not in Consul.
-import { connectionOf } from "../../../cli/agent-address-and-token.ts";
+import { type Connection, tokenOf } from "../../../cli/agent-address-and-token.ts";
 import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
-import { type ClientOptions, createClient } from "../../../client/app-client.ts";
+import { createClient } from "../../../client/app-client.ts";
 import { either } from "../../../client/clock.ts";
 import { callFetch } from "../../../client/call-fetch.ts";
 import { ClientError } from "../../../client/transport.ts";
@@ -60,7 +60,7 @@ not tried.`,
       usage: "What the HTTP check requests. The default is the Worker's /livez, or the agent's /v1/status/leader.",
     },
   ],
-  http: "datacenter",
+  http: "any-agent",
   async run(call) {
     const { flags, io } = call;
     const isJson = wantsJson(flags);
@@ -69,9 +69,9 @@ not tried.`,
     const givenUrl = flags.string("check-url");
     if (givenUrl !== "" && !(/^https?:\/\//i.test(givenUrl) && URL.canParse(givenUrl)))
       throw new UsageError("-check-url must be a URL that begins with http:// or https://");
-    const connection = await connectionOf(io, flags);
-    const { address = "", token = "" } = connection;
-    const shown = withoutSecrets([token, io.env.CONSUL_HTTP_AUTH ?? ""], [address, givenUrl]);
+    const connection = await call.connection();
+    const { address } = connection;
+    const shown = withoutSecrets([await tokenOf(connection), io.env.CONSUL_HTTP_AUTH ?? ""], [address, givenUrl]);
     const trial = new Trial(createClient(connection), io);
 
     return call.interruptible(async (interrupted) => {
@@ -101,7 +101,7 @@ not tried.`,
 };
 
 /** Makes sure that the datacenter answers, and returns whether it is a Worker. */
-async function reach(trial: Trial, { address = "", datacenter, fetch, headers }: ClientOptions): Promise<boolean> {
+async function reach(trial: Trial, { address, datacenter, fetch, headers }: Connection): Promise<boolean> {
   const { client } = trial;
   const { value: names } = await trial.expect("a first answer", (options) =>
     client.transport.read<string[]>("catalog/datacenters", options),

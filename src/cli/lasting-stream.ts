@@ -1,0 +1,23 @@
+// An agent ends a stream of its log or metrics when the stream's token is deleted. After a rotation, it should go on.
+import { ClientError } from "../client/transport.ts";
+import { type Connection, tokenOf } from "./agent-address-and-token.ts";
+
+/** Yields the chunks of a stream. If that ends, and the token has changed since it began, it opens another. */
+export async function* lastingStream(
+  agent: Connection,
+  open: () => Promise<AsyncIterable<Uint8Array> | null>,
+): AsyncGenerator<Uint8Array> {
+  let token = await tokenOf(agent);
+  let stream = await open();
+  for (;;) {
+    yield* stream ?? [];
+    const before = token;
+    token = await tokenOf(agent);
+    if (token === before) return;
+    stream = await open().catch((error: unknown) => {
+      // The stream has ended with its agent.
+      if (error instanceof ClientError && error.status === 0) return null;
+      throw error;
+    });
+  }
+}

@@ -1,0 +1,17 @@
+// A request that a command passes to its agent as it is, without the client.
+import { type Connection, tokenOf } from "./agent-address-and-token.ts";
+
+/**
+ * Like the client, it repeats a refused request if the token has been rotated meanwhile.
+ * @param target the path and the query
+ */
+export async function rawRequest(agent: Connection, target: string, init: RequestInit): Promise<Response> {
+  for (let token = await tokenOf(agent); ;) {
+    const headers = new Headers([...new Headers(agent.headers), ...new Headers(init.headers)]);
+    if (token) headers.set("X-Consul-Token", token);
+    const response = await agent.fetch(agent.address.replace(/\/+$/, "") + target, { ...init, headers });
+    const refused = token;
+    if (response.status !== 403 || (token = await tokenOf(agent)) === refused) return response;
+    await response.body?.cancel();
+  }
+}

@@ -1,0 +1,92 @@
+// Follows a command's token file, so that a rotation needs no restart. The file is read again for each request, and the
+// client repeats a refused request if the token has changed by then.
+import { asciiFileText } from "../config/file-text.ts";
+import { printable } from "./escape-control-characters.ts";
+import type { CliIo } from "./io.ts";
+
+/** If the file stops giving a token, requests wait this long for its writer or its disk. Then they use the last one. */
+const PATIENCE_MS = 1000;
+const RETRY_MS = 50;
+const ANY_UUID = "00000000-0000-0000-0000-000000000000";
+const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
+
+/** The token in a file. */
+export class TokenFile {
+  readonly #io: CliIo;
+  readonly #path: string;
+  #token: string | undefined;
+  /** True while the token is not the file's present one. Requests then no longer wait for the file to get one. */
+  #isFallback: boolean;
+  /** True while a read has taken longer than requests wait. */
+  #isStuck = false;
+  #lastRead: Promise<unknown> = Promise.resolve();
+  #nextRead: Promise<string | null> | undefined;
+
+  /**
+   * @param first the token that the command starts with
+   * @param isFallback whether that comes from elsewhere, because the file is empty
+   */
+  constructor(io: CliIo, path: string, first: string | undefined, isFallback: boolean) {
+    this.#io = io;
+    this.#path = path;
+    this.#token = first;
+    this.#isFallback = isFallback;
+  }
+
+  /** The present token. Never rejects. */
+  async token(): Promise<string | undefined> {
+    if (this.#isStuck) return this.#token;
+    const io = this.#io;
+    const over = new AbortController();
+    let fault: string | null = null;
+    const untilWhole = async (): Promise<true> => {
+      while ((fault = await this.#read()) !== null && !this.#isFallback && !over.signal.aborted)
+        await io.sleep(RETRY_MS, over.signal);
+      return true;
+    };
+    const isDone = await Promise.race([untilWhole(), io.sleep(PATIENCE_MS, over.signal)]);
+    over.abort();
+    if (!isDone) this.#fallBack(fault);
+    return this.#token;
+  }
+
+  /** @param fault is null if no read has ended */
+  #fallBack(fault: string | null): void {
+    const warning = `Warning: the token file ${this.#path} ${fault ?? "is slow to read"}, so the last token stays in use.`;
+    if (!this.#isFallback) this.#io.stderr(printable(`${warning}\n`));
+    this.#isFallback = true;
+    this.#isStuck = true;
+    void this.#lastRead.then(() => (this.#isStuck = false));
+  }
+
+  /**
+   * A read that is under way may have begun before the change that the caller needs, so this starts another after it.
+   * They take turns, so a hung disk holds only one thread.
+   */
+  #read(): Promise<string | null> {
+    return (this.#lastRead = this.#nextRead ??=
+      this.#lastRead.then(() => {
+        this.#nextRead = undefined;
+        return this.#take().catch(() => "cannot be read");
+      }));
+  }
+
+  /** Takes the file's token. Returns why it has none, or null. */
+  async #take(): Promise<string | null> {
+    const info = await this.#io.stat(this.#path);
+    // A pipe or a terminal gives its text only once, and may block a second reader.
+    if (info?.isSpecial) return null;
+    const found = asciiFileText(await this.#io.readFile(this.#path)).trim();
+    if (found === "") return "is empty";
+    if (found !== this.#token && !this.#isWhole(found)) return "does not hold a whole token";
+    this.#token = found;
+    this.#isFallback = false;
+    return null;
+  }
+
+  /** A chosen secret may have any form, but one that follows a UUID and is the start of a UUID is half written. */
+  #isWhole(found: string): boolean {
+    if (!/^[ -~]+$/.test(found)) return false;
+    return UUID.test(found) || !UUID.test(this.#token ?? "") || !UUID.test(found + ANY_UUID.slice(found.length));
+  }
+}
