@@ -1,7 +1,7 @@
 // Runs Proconsul on whichever runtime executes this file: `node agent.ts`, `bun run agent`, `deno run -A agent.ts`.
 // With no arguments, it starts a development agent. If the first argument starts with a dash, the arguments are agent
 // flags. Otherwise they are a `proconsul` command line.
-import "./runtimes/exit-with-npm.ts";
+import "./runtimes/first-parent.ts";
 import module from "node:module";
 import { fileURLToPath } from "node:url";
 import { cloneCommit } from "./runtimes/clone-commit.ts";

@@ -1,6 +1,6 @@
 // Detects the runtime and runs the command line on it. Only that runtime's code is imported.
 // This import must come first: it records which shell started the process.
-import "./exit-with-npm.ts";
+import "./first-parent.ts";
 import { explainingFailure } from "./unsupported-runtime.ts";
 
 declare const Bun: unknown;

@@ -7,7 +7,6 @@ import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../src/features/setup/
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { OperationalError, refused } from "../../src/types/error.ts";
-import { whenShellEnds } from "../exit-with-npm.ts";
 import { sendReady, takeNotifySocket } from "../systemd-message.ts";
 import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
@@ -15,6 +14,7 @@ import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
 import { earlyCollector } from "./host/collect-early.ts";
 import { collectWhenShort } from "./host/collect-when-short.ts";
+import { whenShellEnds } from "./host/waiting-shell.ts";
 import { heapWatch, residentUse, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
 import { whileWorking } from "./host/while-working.ts";

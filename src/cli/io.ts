@@ -19,7 +19,8 @@ export interface Fetch {
 }
 
 /** Signals a user or a supervisor sends. */
-export type CliSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
+export type CliSignal =
+  `SIG${"INT" | "TERM" | "HUP" | "QUIT" | "USR1" | "USR2" | "WINCH" | "ALRM" | "VTALRM" | "XCPU" | "IO" | "ABRT"}`;
 
 export interface CliIo {
   /** The arguments after the program's name. */
@@ -86,7 +87,7 @@ export interface CliIo {
   importModule?(path: string): Promise<Record<string, unknown>>;
 
   /** Starts `args[0]` with the rest as arguments, without a shell. The child inherits stdout and stderr. */
-  spawn(args: readonly string[], options: SpawnOptions): ChildHandle;
+  spawn(args: readonly string[], options: SpawnOptions): Promise<ChildHandle>;
 
   /** Absent if the runtime cannot run a program as a service. */
   supervisor?(): Promise<Supervisor>;
@@ -120,8 +121,11 @@ export interface CliIo {
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Calls `tick` until the result is called, and keeps no process alive. Without it, transfers are not watched. */
   every?(ms: number, tick: () => void): () => void;
-  /** Adds a listener, which stops signals from ending the process. Returns a function that removes it. */
-  onSignal(listener: (signal: CliSignal) => void): () => void;
+  /**
+   * Adds a listener for SIGINT, SIGTERM, SIGHUP and `others`, which stops them from ending the process. Returns a
+   * function that removes it.
+   */
+  onSignal(listener: (signal: CliSignal) => void, others?: readonly CliSignal[]): () => void;
 
   /** Returns the host name and interface addresses. Absent if the runtime does not expose them. */
   machine?(): Promise<MachineInfo>;
@@ -179,21 +183,12 @@ export interface OtherPrograms {
 
 /** What it takes to run a program as a service. */
 export interface Supervisor {
-  /**
-   * Starts a program with this process's streams and environment. It gets the signals that programs give a meaning of
-   * their own, such as SIGHUP. Passing on SIGINT and SIGTERM is left to the caller.
-   */
-  start(words: readonly string[]): SupervisedProgram;
+  /** Calls `ended` if a shell that only waits for this process dies. Returns a function that stops watching. */
+  whenShellEnds(ended: () => void): () => void;
+  /** Whether such a shell keeps a container's or a unit's stop signal from having any use. */
+  isStuckBehindShell(): boolean;
   /** Opens a TCP connection, and closes it. Rejects if that fails, or `signal` aborts. */
   connect(host: string, port: number, signal: AbortSignal): Promise<void>;
-}
-
-/** A program that a `Supervisor` has started. */
-export interface SupervisedProgram {
-  /** Its exit code as a shell gives it: 128 plus a signal's number, or 126 or 127 with a `failure` to start. */
-  readonly exit: Promise<{ code: number; failure?: string }>;
-  /** No effect once the program has ended. */
-  kill(signal: CliSignal | "SIGKILL"): void;
 }
 
 /** What it takes to prepare a machine for an agent. Every method throws an error that names the path or the address. */
@@ -273,17 +268,27 @@ export interface SpawnOptions {
   stdin: "inherit" | "none" | Uint8Array;
 }
 
+/** A program: its first process, and all that this starts, unless they call `setsid`. It dies with this process. */
 export interface ChildHandle {
-  /** Resolves when the child has ended and its output is written; rejects when it could not be started. */
+  /** Resolves when the first process has ended. Rejects if it could not start, with the system's error as the cause. */
   readonly exit: Promise<ChildExit>;
-  /** No effect once the child has ended. */
-  kill(signal: CliSignal | "SIGKILL"): void;
+  /** Signals the first process. No effect once that has ended. */
+  kill(signal: CliSignal): void;
+  /** Signals every process once. While `ended` waits, later orphans get the signal too. */
+  killAll(signal: CliSignal | "SIGKILL"): void;
+  /** Names the processes that run, such as "node (12)". */
+  running(): string[];
+  /** Resolves when every process has ended. */
+  ended(): Promise<void>;
+  /** Lets whatever still runs outlive this process. Every caller ends with this. */
+  release(): Promise<void>;
 }
 
 /** `code` is null when a signal ended the child. */
 export interface ChildExit {
   code: number | null;
   signal: string | null;
+  signalNumber?: number;
 }
 
 export interface CliTransportOptions {

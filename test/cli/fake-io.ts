@@ -20,6 +20,15 @@ export interface Spawned {
   end(exit: ChildExit): void;
 }
 
+/** A program that starts no other. */
+export function oneProcess(exit: Promise<ChildExit>, kill: ChildHandle["killAll"]): ChildHandle {
+  const ended = exit.then(
+    () => {},
+    () => {},
+  );
+  return { exit, kill, killAll: kill, running: () => [], ended: () => ended, release: async () => {} };
+}
+
 export class FakeIo implements CliIo {
   readonly args: readonly string[];
   env: Record<string, string | undefined> = {};
@@ -80,7 +89,7 @@ export class FakeIo implements CliIo {
     if (bytes !== undefined) return { isDirectory: false, size: bytes.length };
     return (await this.listDir(path)).length > 0 ? { isDirectory: true, size: 0 } : null;
   }
-  spawn(args: readonly string[], options: SpawnOptions): ChildHandle {
+  async spawn(args: readonly string[], options: SpawnOptions): Promise<ChildHandle> {
     let end: (exit: ChildExit) => void = () => {};
     const exit = new Promise<ChildExit>((resolve) => {
       end = resolve;
@@ -88,7 +97,7 @@ export class FakeIo implements CliIo {
     const child: Spawned = { args, options, killed: [], end };
     this.children.push(child);
     this.onSpawn(child);
-    return { exit, kill: (signal) => void child.killed.push(signal) };
+    return oneProcess(exit, (signal) => void child.killed.push(signal));
   }
   random(length: number): Uint8Array {
     return new Uint8Array(length).fill(7);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ChildExit } from "../../src/cli/io.ts";
 import { FakeStore } from "../client/fake-store.ts";
 import type { Spawned } from "./fake-io.ts";
-import { FakeIo, until } from "./fake-io.ts";
+import { FakeIo, oneProcess, until } from "./fake-io.ts";
 import { runCli } from "../support/commands.ts";
 
 interface Started {
@@ -67,7 +67,7 @@ test("`lock` reports a command that cannot be started, and releases the lock", a
   const io = new FakeIo(["lock", "a", "x"]);
   Object.defineProperty(io, "fetch", { value: store.agent.fetch });
   Object.defineProperty(io, "spawn", {
-    value: () => ({ exit: Promise.reject(new Error("exec: no such file")), kill: () => {} }),
+    value: async () => oneProcess(Promise.reject(new Error("exec: no such file")), () => {}),
   });
   assert.equal(await runCli(io), 1);
   assert.match(io.err, /Error executing handler: exec: no such file/);

@@ -1,5 +1,5 @@
 // The CLI's I/O, using the `node:*` modules available on Node, Bun and Deno.
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { createWriteStream, fsyncSync } from "node:fs";
 import { mkdir, open, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -11,18 +11,9 @@ import type { ClientOptions } from "../../../src/client/app-client.ts";
 import { nativeHash } from "../../../src/util/native-hash.ts";
 import { checkedFetch, cliFetch, followUpload } from "./fetch.ts";
 import { readableError } from "../file-error.ts";
-import type {
-  ChildExit,
-  ChildHandle,
-  CliIo,
-  CliSignal,
-  FileInfo,
-  SpawnOptions,
-  VersionInfo,
-} from "../../../src/cli/io.ts";
+import type { CliIo, CliSignal, FileInfo, VersionInfo } from "../../../src/cli/io.ts";
 import { drain, exitWith, outputs } from "./command-output.ts";
 import { hasStatusLine, keepOutOfData, lineEnded, setInterruptNote, setStatusLine } from "./status-line.ts";
-import { killChild, launchOf } from "../host/launch.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 
 const SIGNALS: readonly CliSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
@@ -59,7 +50,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     storage: async (url) => (await import("./snapshot-storage.ts")).snapshotStorage(url),
     archive: async (url, keyFile, keyLines) =>
       (await import("../backup/open-archive.ts")).archiveAccess(url, keyFile, process.env, keyLines),
-    spawn: spawnChild,
+    spawn: async (words, options) => new (await import("./process-tree.ts")).ProcessTree(words, options),
     supervisor: async () => (await import("./supervisor.ts")).supervisor,
     programs: async () => (await import("./other-programs.ts")).otherPrograms,
     serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),
@@ -76,8 +67,8 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
       const timer = setInterval(tick, ms).unref();
       return () => clearInterval(timer);
     },
-    onSignal(listener) {
-      const offs = SIGNALS.map((signal) => {
+    onSignal(listener, others = []) {
+      const offs = [...new Set([...SIGNALS, ...(process.platform === "win32" ? [] : others)])].map((signal) => {
         const heard = (): void => listener(signal);
         process.on(signal, heard);
         return () => process.off(signal, heard);
@@ -201,21 +192,6 @@ async function fileInfo(path: string): Promise<FileInfo | null> {
   } catch {
     return null;
   }
-}
-
-function spawnChild(args: readonly string[], options: SpawnOptions): ChildHandle {
-  const { stdin, env } = options;
-  let child: ChildProcess | undefined;
-  const exit = new Promise<ChildExit>((resolve, reject) => {
-    const input = stdin === "inherit" ? "inherit" : stdin === "none" ? "ignore" : "pipe";
-    child = spawn(...launchOf(args, { env, stdio: [input, "inherit", "inherit"] }));
-    child.once("error", reject).once("close", (code, signal) => resolve({ code, signal }));
-    if (stdin instanceof Uint8Array) child.stdin?.on("error", () => {}).end(stdin);
-  }).catch((error: NodeJS.ErrnoException) => {
-    const why = error.code === "ENOENT" ? "executable file not found in $PATH" : error.message;
-    throw new Error(`exec: ${JSON.stringify(args[0])}: ${why}`, { cause: error });
-  });
-  return { exit, kill: (signal) => child && killChild(child, signal) };
 }
 
 function browse(url: string): void {

@@ -5,14 +5,11 @@ import type { Lock, LockOptions } from "../../client/locks/lock.ts";
 import { acquireLock } from "../../client/locks/lock.ts";
 import { acquireSemaphore } from "../../client/locks/semaphore.ts";
 import { nsPerMs } from "../../util/duration.ts";
-import { childEnv, commandLine } from "../child-process.ts";
+import { childEnv, commandLine, FATAL_SIGNALS, KILL_AFTER_MS, stopChild } from "../child-process.ts";
 import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { attempt } from "../error-text.ts";
-import type { ChildHandle } from "../io.ts";
 
-/** The grace period between SIGTERM and SIGKILL. */
-const KILL_AFTER_MS = 5_000;
 const CHILD_FAILED = 2;
 
 export const lock: CliCommand = {
@@ -20,8 +17,9 @@ export const lock: CliCommand = {
   synopsis: "Runs a program while holding a lock",
   operands: "[options] PREFIX COMMAND [ARGS...]",
   help: `Waits for the lock at PREFIX, runs the command, and releases the lock when
-it ends. If the lock is lost before that, the command gets SIGTERM and,
-five seconds later, SIGKILL. The command sees CONSUL_LOCK_HELD=true.
+it ends. If the lock is lost or a signal comes before that, the command and
+all that it has started get SIGTERM and, five seconds later, SIGKILL. The
+command sees CONSUL_LOCK_HELD=true.
 
     $ proconsul lock jobs/nightly ./nightly.sh
 
@@ -66,7 +64,7 @@ the same number.`,
     const [prefix, ...words] = args as [string, ...string[]];
     checkedPrefix(prefix);
     const client = await call.client();
-    return call.interruptible(async (signal) => {
+    return untilSignal(call, async (signal) => {
       const held = await acquire(client, prefix.replace(/^\/+/, ""), limit, {
         sessionName: flags.string("name") || `Consul lock for '${words.join(" ")}' at '${prefix}'`,
         ...(tryNs > 0 ? { tryForMs: tryNs / nsPerMs } : {}),
@@ -96,6 +94,19 @@ the same number.`,
   },
 };
 
+/** Runs `act` with a signal that aborts on anything that would end this process, and leave its child running. */
+async function untilSignal({ io }: Invocation, act: (signal: AbortSignal) => Promise<number>): Promise<number> {
+  const stop = new AbortController();
+  const offShell = (await io.supervisor?.())?.whenShellEnds(() => stop.abort());
+  const off = io.onSignal(() => stop.abort(), FATAL_SIGNALS);
+  try {
+    return await act(stop.signal);
+  } finally {
+    off();
+    offShell?.();
+  }
+}
+
 async function acquire(
   client: CommandClient,
   prefix: string,
@@ -121,48 +132,35 @@ async function runChild(
 ): Promise<number | null> {
   const { flags, io } = call;
   call.printVerbose(`Starting handler '${words.join(" ")}'`);
-  const child = io.spawn(commandLine(io, words, flags.bool("shell", true)), {
+  const child = await io.spawn(commandLine(io, words, flags.bool("shell", true)), {
     env: childEnv(io, { CONSUL_LOCK_HELD: "true" }),
     stdin: flags.bool("pass-stdin") ? "inherit" : "none",
   });
-  const ended = new AbortController();
-  const exit = child.exit.finally(() => ended.abort());
   const over = AbortSignal.any([held.lost, stop]);
-  const killed = killWhen(call, child, over, ended.signal, () => (stop.aborted ? "Shutdown triggered" : "Lock lost"));
   try {
-    const { code, signal } = await exit;
+    const early = await Promise.race([child.exit, aborted(over)]);
+    // A command that exits may leave a daemon on purpose. A shell that is killed leaves its job without the lock.
+    if (over.aborted || (early?.code === null && child.running().length > 0)) {
+      call.warn(`${stop.aborted ? "Shutdown triggered" : over.aborted ? "Lock lost" : "Handler died"}, killing child`);
+      await stopChild(io, child, "SIGTERM", KILL_AFTER_MS, () =>
+        call.warn("Child did not end in 5 seconds, sending SIGKILL"),
+      );
+    }
+    const { code, signal } = await child.exit;
     if (code !== 0)
       call.warn(`Error running handler: ${signal === null ? `exit status ${code}` : `signal: ${signal}`}`);
     return code;
   } catch (error) {
     throw new CliError(`Error executing handler: ${(error as Error).message}`, { cause: error });
   } finally {
-    await killed;
+    await child.release();
   }
 }
 
-/** Terminates the child if `over` aborts before `ended`. */
-async function killWhen(
-  call: Invocation,
-  child: ChildHandle,
-  over: AbortSignal,
-  ended: AbortSignal,
-  why: () => string,
-): Promise<void> {
-  await aborted(AbortSignal.any([over, ended]));
-  if (ended.aborted) return;
-  call.warn(`${why()}, killing child`);
-  child.kill("SIGTERM");
-  await call.io.sleep(KILL_AFTER_MS, ended);
-  if (ended.aborted) return;
-  call.warn("Child did not end in 5 seconds, sending SIGKILL");
-  child.kill("SIGKILL");
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
+function aborted(signal: AbortSignal): Promise<null> {
   return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener("abort", () => resolve(), { once: true });
+    if (signal.aborted) resolve(null);
+    else signal.addEventListener("abort", () => resolve(null), { once: true });
   });
 }
 

@@ -97,11 +97,12 @@ async function follow(call: Invocation, read: Watched<unknown>, interrupted: Abo
 /** Runs the handler. Returns false if it failed. */
 async function handle(call: Invocation, value: unknown, index: Uint64, interrupted: AbortSignal): Promise<boolean> {
   const { io, args, flags } = call;
-  const child = io.spawn(commandLine(io, args, flags.bool("shell", true)), {
+  const child = await io.spawn(commandLine(io, args, flags.bool("shell", true)), {
     env: childEnv(io, { CONSUL_INDEX: String(index) }),
     stdin: utf8(`${stringifyJson(value)}\n`),
   });
-  const stop = (): void => child.kill("SIGTERM");
+  const stop = (): void => child.killAll("SIGTERM");
+  if (interrupted.aborted) stop();
   interrupted.addEventListener("abort", stop);
   try {
     const { code, signal } = await child.exit;
@@ -111,6 +112,8 @@ async function handle(call: Invocation, value: unknown, index: Uint64, interrupt
     call.warn(`Error executing handler: ${(error as Error).message}`);
   } finally {
     interrupted.removeEventListener("abort", stop);
+    if (interrupted.aborted) await child.ended();
+    await child.release();
   }
   return false;
 }

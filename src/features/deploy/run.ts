@@ -1,7 +1,9 @@
 // `run`: starts a program, keeps it in discovery while it is healthy, and drains it before it stops.
+import { childEnv } from "../../cli/child-process.ts";
 import { CliError, type CliCommand, UsageError } from "../../cli/command.ts";
 import { attempt } from "../../cli/error-text.ts";
 import { printableLine } from "../../cli/escape-control-characters.ts";
+import type { ChildHandle, CliSignal } from "../../cli/io.ts";
 import type { RegisteredService } from "../../client/registration/place.ts";
 import { requireSameMachine } from "../../client/registration/same-machine.ts";
 import type { FlagValues } from "../../config/flag-parser.ts";
@@ -17,6 +19,7 @@ const DEADLINE_MS = 7000;
 const INTERVAL_MS = 2000;
 const INTERVAL_MIN_MS = 500;
 const CHECK_TIMEOUT_MS = 5000;
+const STOP_SIGNALS: readonly CliSignal[] = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH"];
 
 /** The command. */
 export const runService: CliCommand = {
@@ -29,8 +32,9 @@ passes. An outage of the agent never stops the program.
     $ proconsul run -name=web -port=8080 -check=/health -- node server.js
 
 On SIGTERM or SIGINT, it deregisters the instance, even the last one, gives
-callers time to notice, and then passes the signal on. A second signal ends
-the wait. SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are passed on at once.
+callers time to notice, and then passes the signal on to the program and all
+that it has started. A second signal ends the wait. Other signals, such as
+SIGHUP and SIGQUIT, go to the program's first process at once.
 
 The exit code is the program's, or 128 plus the number of the signal that
 ended it. It is 126 or 127 if the program cannot start, and 1 if the agent
@@ -67,6 +71,13 @@ refuses the service at the start.`,
     { name: "meta", type: "string-map", placeholder: "key=value", usage: "Metadata. May be given repeatedly." },
     { name: "name", type: "string", usage: "Name of the service." },
     { name: "port", type: "int", placeholder: "int", usage: "Port of the service." },
+    {
+      name: "stop-signal",
+      type: "string",
+      placeholder: "signal",
+      usage:
+        "The signal on which the program finishes its requests, such as SIGQUIT for nginx. It starts the drain, as SIGTERM and SIGINT do, and the program gets it in their place.",
+    },
     { name: "tag", type: "strings", usage: "A tag. May be given repeatedly." },
   ],
   http: "datacenter",
@@ -79,6 +90,7 @@ refuses the service at the start.`,
     const graceMs = msOf(flags, "grace");
     const deadlineMs = msOf(flags, "deadline") ?? Math.max(DEADLINE_MS, (graceMs ?? 0) + MARGIN_MS);
     const killAfterMs = msOf(flags, "kill-after");
+    const stopSignal = stopSignalOf(flags);
     const intervalMs = msOf(flags, "interval", INTERVAL_MIN_MS) ?? INTERVAL_MS;
     const checkTimeoutMs = msOf(flags, "check-timeout", 1) ?? CHECK_TIMEOUT_MS;
     if (io.supervisor === undefined) throw new CliError("This runtime cannot run a program as a service");
@@ -98,6 +110,9 @@ refuses the service at the start.`,
         );
       });
     const say = (line: string): void => call.warn(`proconsul: ${printableLine(line)}`);
+    if (supervisor.isStuckBehindShell())
+      say('a shell keeps the stop signal from this command, so it cannot drain. Start it with "exec proconsul run"');
+    const start = (): Promise<ChildHandle> => io.spawn(args, { env: childEnv(io, {}), stdin: "inherit" });
     const grace = (): Promise<Grace> => graceOf(means, service.Name, graceMs);
     void grace().then(({ ms, reason }) => {
       if (ms <= deadlineMs) return;
@@ -107,12 +122,20 @@ refuses the service at the start.`,
     });
     const presence = new Presence(means, { service, probe, intervalMs, checkTimeoutMs, say });
     const { code, failure } = await attempt(`Error registering ${service.Name}, so the program was not started`, () =>
-      supervise(means, { presence, deadlineMs, killAfterMs, grace, say, start: () => supervisor.start(args) }),
+      supervise(means, { presence, supervisor, deadlineMs, killAfterMs, stopSignal, grace, say, start }),
     );
     if (failure !== undefined) say(`cannot start ${program}: ${failure}`);
     return code;
   },
 };
+
+function stopSignalOf(flags: FlagValues): CliSignal | undefined {
+  const name = textOf(flags, "stop-signal")?.toUpperCase();
+  if (name === undefined) return undefined;
+  const signal = STOP_SIGNALS.find((each) => each === name || each === `SIG${name}`);
+  if (signal === undefined) throw new UsageError(`-stop-signal must be one of ${STOP_SIGNALS.join(", ")}`);
+  return signal;
+}
 
 function serviceOf(flags: FlagValues): RegisteredService {
   const Name = textOf(flags, "name");

@@ -29,7 +29,7 @@ export interface Launched {
 /** Starts a process in its own group, which ends with the test. */
 export function launch(t: TestContext, [program, ...words]: readonly string[], base: string): Launched {
   const env = childEnvironment({ CONSUL_HTTP_ADDR: base });
-  const child = spawn(program!, words, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(program!, words, { env, detached: true });
   let output = "";
   let isClosed = false;
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (output += chunk));
@@ -60,22 +60,17 @@ export async function checkRun(t: TestContext, tool: readonly string[], base: st
   await eventually(stopped.output, () => stopped.output().includes("has left discovery"));
   assert.deepEqual([await count(), await (await fetch(`http://127.0.0.1:${port}`)).text()], [0, "ok"]);
   await debuggersClose(stopped.output());
-  stopped.child.kill("SIGTERM");
+  stopped.child.kill("SIGINT");
   assert.equal(await stopped.code, 7, stopped.output());
   if (!isDeno) assert.doesNotMatch(stopped.output(), /debugger/i);
 
   const crashed = await healthy("-interval=1h");
   process.kill(Number(/pid (\d+)/.exec(crashed.output())![1]), "SIGKILL");
   assert.equal(await crashed.code, 137, crashed.output());
-  await eventually("it has left", async () => (await count()) === 0);
-
-  // Ctrl-C reaches the whole group.
-  const interrupted = await healthy("-grace=1h", "-interval=1h");
-  killTree(interrupted.child.pid!, "SIGINT");
-  assert.equal(await interrupted.code, 7, interrupted.output());
+  await eventually("it is critical", async () => (await count("?passing")) === 0 && (await count()) === 1);
 
   const missing = run("/no/such/program");
   assert.equal(await missing.code, 127, missing.output());
   assert.match(missing.output(), /cannot start \/no\/such\/program: there is no such program/);
-  await eventually("nothing is left", async () => (await count()) === 0);
+  assert.equal(await count("?passing"), 0);
 }

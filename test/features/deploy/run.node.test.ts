@@ -59,9 +59,39 @@ test("a second signal ends the wait, later ones are passed on, and -kill-after e
   await stage.advance(500);
   run.signal("SIGTERM");
   assert.equal(await stage.until(() => run.killed.length), 0);
+  await stage.advance(500);
   run.signal("SIGTERM");
-  await stage.advance(2000);
+  await stage.advance(1500);
   assert.deepEqual(run.killed, ["SIGINT", "SIGTERM", "SIGKILL"]);
+});
+
+test("a signal that a parent repeats at once does not end the wait", async (t) => {
+  const stage = await stageOf(t);
+  const run = await healthy(stage);
+  run.signal("SIGTERM");
+  await stage.advance(100);
+  run.signal("SIGTERM");
+  assert.ok((await stage.until(() => run.killed.length)) >= 5900);
+});
+
+for (const signal of ["SIGQUIT", "SIGTERM", "SIGINT"] as const)
+  test(`with -stop-signal=quit, ${signal} drains, and the program gets SIGQUIT`, async (t) => {
+    const stage = await stageOf(t);
+    const run = await healthy(stage, "-port=80 -stop-signal=quit");
+    run.signal(signal);
+    assert.ok((await stage.until(() => run.killed.length)) >= 6000);
+    assert.deepEqual([run.killed, await stage.ids("")], [["SIGQUIT"], []]);
+  });
+
+test("without the flag, SIGQUIT is passed on at once, and an end after it names the flag", async (t) => {
+  const stage = await stageOf(t);
+  const run = await healthy(stage);
+  run.signal("SIGQUIT");
+  assert.deepEqual([run.killed, await stage.ids()], [["SIGQUIT"], ["web"]]);
+  run.exit.resolve({ code: 0 });
+  await stage.until(() => run.code === 0);
+  assert.match(run.err, /add -stop-signal=SIGQUIT/);
+  assert.match((await stage.run("run -name=web -stop-signal=KILL app")).err, /must be one of SIGTERM, /);
 });
 
 test("a program that was never healthy gets the signal at once", async (t) => {
@@ -81,14 +111,14 @@ test("an instance that somebody else has deregistered counts as gone", async (t)
   assert.doesNotMatch(run.err, /could not/);
 });
 
-test("a program that dies leaves at once, also during the drain", async (t) => {
+test("a program that dies is critical at once, unless it was being stopped", async (t) => {
   const stage = await stageOf(t);
   for (const isDraining of [false, true]) {
     const run = await healthy(stage, "-tag=worker");
     if (isDraining) run.signal("SIGINT");
     run.exit.resolve({ code: 139 });
     assert.equal(await stage.until(() => run.code === 139), 0);
-    assert.deepEqual([await stage.ids(""), run.killed], [[], []]);
+    assert.deepEqual([await stage.ids(), await stage.ids(""), run.killed], [[], isDraining ? [] : ["web"], []]);
   }
 });
 

@@ -4,6 +4,7 @@ import { HUNG_MS } from "../../support/eventually.ts";
 import { type AgentProcess, RUNTIMES, startAgent } from "../../support/process.ts";
 import { toolCommand } from "../../system/conformance/agent-process.ts";
 import { checkRun } from "./processes.ts";
+import { checkTrees } from "./trees.ts";
 
 let agent: AgentProcess;
 before(async () => void (agent = await startAgent()));
@@ -12,4 +13,9 @@ after(() => agent.kill9());
 for (const runtime of RUNTIMES)
   test(`\`run\` drains, and passes on signals and exit codes, on ${runtime}`, { timeout: HUNG_MS }, (t) =>
     checkRun(t, toolCommand(runtime), agent.base, runtime === "deno"),
+  );
+
+for (const runtime of RUNTIMES)
+  test(`\`run\` and \`lock\` stop the whole program, on ${runtime}`, { timeout: HUNG_MS }, (t) =>
+    checkTrees(t, toolCommand(runtime), agent.base),
   );

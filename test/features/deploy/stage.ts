@@ -1,8 +1,8 @@
 // Commands and a real agent on one virtual clock, with scripted programs.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import type { CliIo } from "../../../src/cli/io.ts";
-import { FakeIo } from "../../cli/fake-io.ts";
+import type { ChildHandle, CliIo } from "../../../src/cli/io.ts";
+import { FakeIo, oneProcess } from "../../cli/fake-io.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../../support/agent.ts";
 import { runCli } from "../../support/commands.ts";
 
@@ -23,12 +23,19 @@ export class Started extends FakeIo {
   before: (method: string, url: string) => unknown = () => {};
 
   supervisor: CliIo["supervisor"] = async () => ({
-    start: (words) => {
-      this.words = words;
-      return { exit: this.exit.promise, kill: (signal) => void this.killed.push(signal) };
-    },
+    whenShellEnds: () => () => {},
+    isStuckBehindShell: () => false,
     connect: async () => void (await this.answer()),
   });
+
+  override async spawn(words: readonly string[]): Promise<ChildHandle> {
+    this.words = words;
+    const exit = this.exit.promise.then(({ code, failure }) => {
+      if (failure === undefined) return { code, signal: null };
+      throw new Error("exec", { cause: { code: code === 127 ? "ENOENT" : "", message: failure } });
+    });
+    return oneProcess(exit, (signal) => void this.killed.push(signal));
+  }
 
   override random(length: number): Uint8Array {
     return crypto.getRandomValues(new Uint8Array(length));

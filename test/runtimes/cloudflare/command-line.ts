@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { nodeCliIo } from "../../../runtimes/node/cli/io.ts";
 import type { ChildExit, ChildHandle, SpawnOptions } from "../../../src/cli/io.ts";
 import { VERSION } from "../../../src/version.ts";
+import { oneProcess } from "../../cli/fake-io.ts";
 import { type Ended } from "../../system/conformance/cli-step.ts";
 import type { Step } from "../../system/conformance/scenario.ts";
 import { runCli } from "../../support/commands.ts";
@@ -25,7 +26,7 @@ export async function runHere(args: readonly string[], step: Step, base: string,
     readFile: (path) => io.readFile(resolve(dir, path)),
     writeFile: (path, ...rest) => io.writeFile(resolve(dir, path), ...rest),
     stat: (path) => io.stat(resolve(dir, path)),
-    spawn: (words, options) => spawnHeard(words, options, write),
+    spawn: async (words, options) => spawnHeard(words, options, write),
     // Do not reuse connections between commands, since separate processes would not.
     fetch: (url, init) => {
       const headers = new Headers(init?.headers);
@@ -46,5 +47,5 @@ function spawnHeard(
   const exit = new Promise<ChildExit>((done, reject) => {
     child.once("error", reject).once("close", (code, signal) => done({ code, signal }));
   });
-  return { exit, kill: (signal) => void child.kill(signal) };
+  return oneProcess(exit, (signal) => void child.kill(signal));
 }

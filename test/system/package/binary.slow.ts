@@ -12,6 +12,7 @@ import { type Binary, buildBinary } from "../../../scripts/binary.ts";
 import { buildCommit } from "../../../scripts/build-commit.ts";
 import { buildDebian } from "../../../scripts/debian.ts";
 import { checkRun } from "../../features/deploy/processes.ts";
+import { checkTrees } from "../../features/deploy/trees.ts";
 import { eventually, temporaryDir } from "../../support/process.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type AgentProcessOptions, startAgentProcess } from "../conformance/agent-process.ts";
@@ -60,7 +61,9 @@ test("the executable runs the tour and serves the web page", needs("dig"), async
 });
 
 test("the executable runs a program as a service", async (t) => {
-  await checkRun(t, [tool], (await start(t)).base);
+  const { base } = await start(t);
+  await checkRun(t, [tool], base);
+  await checkTrees(t, [tool], base);
 });
 
 test("the executable serves xDS", async (t) => {
