@@ -14,6 +14,8 @@ export class Started extends FakeIo {
   code: number | null = null;
   /** What the program's check answers. 0 refuses the connection. */
   health = 0;
+  /** Whether the program does not listen at this address. */
+  refuses: (host: string) => boolean = () => false;
   words: readonly string[] | null = null;
   readonly killed: string[] = [];
   readonly exit = Promise.withResolvers<{ code: number; failure?: string }>();
@@ -25,7 +27,7 @@ export class Started extends FakeIo {
   supervisor: CliIo["supervisor"] = async () => ({
     whenShellEnds: () => () => {},
     isStuckBehindShell: () => false,
-    connect: async () => void (await this.answer()),
+    connect: async (host) => void (await this.answer(host)),
   });
 
   override async spawn(words: readonly string[]): Promise<ChildHandle> {
@@ -41,8 +43,9 @@ export class Started extends FakeIo {
     return crypto.getRandomValues(new Uint8Array(length));
   }
 
-  async answer(): Promise<Response> {
-    if (this.health === 0) throw new Error("connect ECONNREFUSED");
+  async answer(host: string): Promise<Response> {
+    if (this.health === 0 || this.refuses(host))
+      throw Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" });
     return new Response(null, { status: this.health });
   }
 }
@@ -59,7 +62,7 @@ export class Stage {
   start(line: string, prepare: (io: Started) => void = () => {}): Started {
     const io = new Started(line.split(" "));
     const fetch = async (url: string, init: RequestInit = {}): Promise<Response> => {
-      if (!url.includes("/v1/")) return io.answer();
+      if (!url.includes("/v1/")) return io.answer(new URL(url).hostname);
       await io.before(init.method ?? "GET", url);
       if (io.isDead) return new Promise(() => {});
       if (this.isDown) throw new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });

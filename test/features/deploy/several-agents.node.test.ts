@@ -1,0 +1,118 @@
+// `run`, `services wait` and `services drain` with a list of real servers, and with a balancer in front of them.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { test, type TestContext } from "node:test";
+import { eventually, HUNG_MS } from "../../support/eventually.ts";
+import { freePorts } from "../../support/ports.ts";
+import type { ServerProcess } from "../../system/clusters/group.ts";
+import { joining, MixedAgents } from "../../system/clusters/mixed-agents.ts";
+import { toolCommand } from "../../system/conformance/agent-process.ts";
+import { launch, type Launched, server } from "./processes.ts";
+
+const ROOT = "root";
+/** A request without a token may see whether the agent has started. */
+const TOKENS = `initial_management = "${ROOT}" agent = "${ROOT}" agent_recovery = "self" default = "self"`;
+const ACLS = `acl { enabled = true default_policy = "deny" tokens { ${TOKENS} } }`;
+const WORDS = ["-server", "-bootstrap-expect=3", "-hcl", ACLS];
+
+/** Sends each connection to the next server, as a Service of Kubernetes does. */
+async function balancerOf(t: TestContext, servers: readonly ServerProcess[]): Promise<string> {
+  let turn = 0;
+  const listener = createServer((caller) => {
+    const agent = connect(servers[turn++ % servers.length]!.httpPort, "127.0.0.1");
+    for (const socket of [caller, agent]) socket.on("error", () => (caller.destroy(), agent.destroy()));
+    caller.pipe(agent).pipe(caller);
+  }).listen(0, "127.0.0.1");
+  t.after(() => void listener.close());
+  await once(listener, "listening");
+  return `127.0.0.1:${(listener.address() as AddressInfo).port}`;
+}
+
+test("an instance follows a list of servers, and a balancer is refused", { timeout: HUNG_MS }, async (t) => {
+  const agents = new MixedAgents(t);
+  const first = await agents.start("s1", ...WORDS);
+  const servers = [
+    first,
+    ...(await Promise.all(["s2", "s3"].map((name) => agents.start(name, ...WORDS, joining(first))))),
+  ];
+  const get = async (path: string, method = "GET"): Promise<any> => {
+    const { base } = servers.find(({ isRunning }) => isRunning)!;
+    const reply = await fetch(`${base}/v1/${path}`, { method, headers: { "X-Consul-Token": ROOT } });
+    return reply.ok ? reply.json() : null;
+  };
+  await agents.until("all three vote", async () => (await get("catalog/nodes"))?.length === 3);
+  const start = (words: string[], ...rest: string[]): Launched =>
+    launch(t, [...toolCommand("node"), ...words, ...rest], first.base);
+  const created = start("acl token create-app web -format=json".split(" "), `-token=${ROOT}`);
+  assert.equal(await created.code, 0, created.output());
+  const token = `-token=${JSON.parse(created.output()).SecretID}`;
+  const list = `-http-addr=${servers.map(({ base }) => base).join()}`;
+  const command = async (line: string, address = list): Promise<[number | null, string]> => {
+    const { code, output } = start(line.split(" "), address, token);
+    return [await code, output()];
+  };
+  const succeeds = async (line: string, address = list): Promise<void> => {
+    const [code, output] = await command(line, address);
+    assert.equal(code, 0, output);
+  };
+  const [port] = (await freePorts(1)) as [number];
+  const flags = [
+    "run",
+    "-name=web",
+    "-id=web-1",
+    `-port=${port}`,
+    "-address=127.0.0.1",
+    "-grace=1ms",
+    "-deadline=1m",
+    token,
+  ];
+  const run = (address = list): Launched => start(flags, address, "--", ...server(port));
+  /** Each copy in the catalog, as its node and whether it is in maintenance. */
+  const copies = async (): Promise<[string, boolean][] | undefined> =>
+    (await get("health/service/web"))?.map(({ Node, Checks }: any) => [
+      Node.Node,
+      Checks.some(({ CheckID }: any) => CheckID.startsWith("_service_maintenance")),
+    ]);
+  const home = async (): Promise<ServerProcess> => {
+    const [[node]] = (await copies()) as [[string, boolean]];
+    return servers.find(({ name }) => name === node)!;
+  };
+
+  const balanced = `-http-addr=${await balancerOf(t, servers)}`;
+  const refused = run(balanced);
+  assert.equal(await refused.code, 1);
+  assert.match(refused.output(), /^[^\n]*leads to different agents.*List the agents' own addresses[^\n]*\n$/);
+  for (const line of ["services wait -id=web-1", "services drain -id=web-1"])
+    assert.match((await command(line, balanced)).join(), /^1,.*leads to different agents/);
+  assert.deepEqual(await copies(), []);
+
+  const old = run();
+  await succeeds("services wait -id=web-1 -timeout=3m");
+  await succeeds("services wait -name=web", balanced);
+  await succeeds("services drain -id=web-1 -force -grace=1ms");
+  const dead = await home();
+  await dead.signal("SIGKILL");
+  await eventually(old.output, async () => {
+    const seen = await copies();
+    assert.ok(seen?.length !== 0);
+    return seen?.length === 1 && seen[0]![0] !== dead.name;
+  });
+  assert.equal((await copies())![0]![1], true, "its maintenance has moved with it");
+
+  old.child.kill("SIGTERM");
+  assert.equal(await old.code, 7, old.output());
+  dead.start();
+  await agents.until("it is ready", async () => (await fetch(`${dead.base}/v1/status/ready`).catch(() => null))?.ok);
+  const next = run();
+  await eventually(next.output, () => next.output().includes("as healthy, but in maintenance"));
+  await succeeds("services drain -id=web-1 -end -timeout=3m");
+  await eventually("one copy is left", async () => (await copies())?.length === 1);
+
+  // The instance has no time to move, and its server cannot tell the catalog.
+  await (await home()).signal("SIGKILL");
+  next.child.kill("SIGTERM");
+  assert.equal(await next.code, 7, next.output());
+  assert.match(next.output(), /has left discovery/);
+  assert.deepEqual(await copies(), []);
+});
