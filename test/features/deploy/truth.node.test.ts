@@ -1,6 +1,7 @@
 // What the catalog says about a program under `run` that crashes, cannot be reached, or was drained.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { HOOK, Receivers } from "../alerts/support.ts";
 import { type Stage, stageOf, type Started, WITH_ACLS } from "./stage.ts";
 
 async function healthy(stage: Stage, flags: string, prepare?: (io: Started) => void): Promise<Started> {
@@ -58,6 +59,15 @@ test("without alerts, `status` reports the last instance for an hour after it ha
   assert.match(out, /^1 problem\n[^]*web has no instance left.*exited with code 3/);
   await stage.agent.advance(3_600_000);
   assert.equal((await status(stage)).code, 0);
+});
+
+test("the alert about a crash stays open after the last instance has expired", async (t) => {
+  const got = new Receivers();
+  const stage = await stageOf(t, { settings: { alerts: { receivers: [HOOK] } }, platform: { fetch: got.fetch } });
+  await crash(stage, await healthy(stage, "-port=80"));
+  await stage.agent.advance(600_000);
+  assert.deepEqual([await stage.ids(""), got.events()], [[], ["opened web outage"]]);
+  assert.match((await status(stage)).out, /^1 open alert\n/);
 });
 
 test("a stop, a finished job and a crashed instance that somebody removes are no problem", async (t) => {
