@@ -55,6 +55,7 @@ export class TokenFile {
     const warning = `Warning: the token file ${this.#path} ${fault ?? "is slow to read"}, so the last token stays in use.`;
     if (!this.#isFallback) this.#io.stderr(printable(`${warning}\n`));
     this.#isFallback = true;
+    if (fault !== null) return;
     this.#isStuck = true;
     void this.#lastRead.then(() => (this.#isStuck = false));
   }
