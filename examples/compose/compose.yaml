@@ -39,7 +39,7 @@ services:
     <<: *server
     hostname: server3
     volumes: ["server3:/var/lib/proconsul"]
-  # An app with `network_mode: service:client1` finds this agent at http://127.0.0.1:8500.
+  # Let no app share this agent's network. A container that restarts gets a new one, and the app would keep only loopback.
   client1:
     <<: *agent
     hostname: client1
@@ -49,6 +49,31 @@ services:
       CONSUL_BIND_INTERFACE: eth0
       CONSUL_LOCAL_CONFIG: '{"retry_interval": "3s"}'
     volumes: ["client1:/var/lib/proconsul"]
+  # An example app. It needs a token, so the profile keeps it out of a plain `up`.
+  web1:
+    profiles: [app]
+    build: ../app
+    hostname: web1
+    command:
+      - -http-addr=https://server1:8501,https://server2:8501,https://server3:8501
+      - -ca-file=/run/proconsul/agent-ca.pem
+      - -token-file=/run/proconsul/token
+      - -name=web
+      - -id=web1
+      # Its IP address may change with each start.
+      - -address=web1
+      - -port=8080
+      - -check=/health
+      - --
+      - node
+      - /app/server.ts
+    user: "1000:1000"
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    # The whole folder, because a mounted file stays the old one when a rotation replaces it.
+    volumes: ["./secrets/web:/run/proconsul:ro"]
+    restart: unless-stopped
 
 volumes:
   server1:

@@ -81,6 +81,17 @@ export class Network {
     this.heal();
   }
 
+  /**
+   * Gives a server a new namespace, as an engine does at each start of a container. A process that stays in the old one
+   * keeps only loopback.
+   */
+  renew(server: number): void {
+    ip("-n", this.#name(server), "link", "del", "eth0");
+    ip("netns", "del", this.#name(server));
+    this.#addNamespace(server);
+    this.heal();
+  }
+
   /** Drops traffic from one server to another. The reverse direction still works. */
   cut(from: number, to: number): void {
     this.#neighbour(from, to, NOBODY);
@@ -123,18 +134,20 @@ export class Network {
   #build(): void {
     ip("addr", "add", this.ownAddress, "peer", `${this.#subnet}.0/24`, "dev", this.#bridge);
     ip("link", "set", this.#bridge, "up");
-    for (let i = 0; i < this.places.length; i += 1) {
-      const name = this.#name(i);
-      const outer = `${name}v`.slice(0, 15);
-      ip("netns", "add", name);
-      ip("link", "add", outer, "type", "veth", "peer", "name", "eth0", "netns", name);
-      ip("link", "set", outer, "master", this.#bridge, "up");
-      ip("-n", name, "link", "set", "eth0", "address", mac(i));
-      ip("-n", name, "link", "set", "eth0", "up");
-      ip("-n", name, "link", "set", "lo", "up");
-      this.#giveAddress(i);
-    }
+    for (let i = 0; i < this.places.length; i += 1) this.#addNamespace(i);
     this.heal();
+  }
+
+  #addNamespace(server: number): void {
+    const name = this.#name(server);
+    const outer = `${name}v`.slice(0, 15);
+    ip("netns", "add", name);
+    ip("link", "add", outer, "type", "veth", "peer", "name", "eth0", "netns", name);
+    ip("link", "set", outer, "master", this.#bridge, "up");
+    ip("-n", name, "link", "set", "eth0", "address", mac(server));
+    ip("-n", name, "link", "set", "eth0", "up");
+    ip("-n", name, "link", "set", "lo", "up");
+    this.#giveAddress(server);
   }
 
   #giveAddress(server: number): void {

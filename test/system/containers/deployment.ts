@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import http from "node:http";
 import https from "node:https";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { eventually, pace } from "../../support/eventually.ts";
 import { CLIENT_AGENT, type Example, type Unit } from "./examples.ts";
@@ -12,6 +12,9 @@ import { type Container, Engine } from "./image.ts";
 /** The places in the network. Those before are the servers'. */
 export const CLIENT = 5;
 const APP = 6;
+/** The places of the example's own app. */
+export const WEBS = [7, 8, 9] as const;
+const PLACES = 10;
 /** A person on the host, whom the image does not know. */
 const OPERATOR = 1234;
 
@@ -58,9 +61,10 @@ export class Deployment {
   constructor(t: TestContext, example: Example) {
     const over = new AbortController();
     t.after(() => over.abort());
-    this.engine = new Engine(t, Array<string>(APP + 1).fill("nobody"));
+    this.engine = new Engine(t, Array<string>(PLACES).fill("nobody"));
     this.#example = example;
     this.#units.set(CLIENT, CLIENT_AGENT);
+    for (const [at, place] of WEBS.entries()) this.#units.set(place, example.web(at + 1));
     this.scale(3);
     void this.#pry(over.signal);
   }
@@ -72,6 +76,11 @@ export class Deployment {
 
   at(place: number): Container {
     return this.#running.get(place)!;
+  }
+
+  /** The folder in which a container keeps its data, or the example's app has its token. */
+  volumeOf(place: number): string {
+    return this.#data.get(place)!;
   }
 
   /** Makes the first secrets with the image, as someone does who has installed nothing else. */
@@ -93,6 +102,23 @@ export class Deployment {
     return { CONSUL_HTTP_TOKEN: fs.readFileSync(join(this.secrets, "management.token"), "utf8").trim() };
   }
 
+  /** Runs lines of the manual on the host, as the owner of the secrets, beside their folder. */
+  async onHost(script: string): Promise<void> {
+    const { address } = this.at(0);
+    const run = this.engine.run({
+      entry: ["bash", "-euo", "pipefail", "-c", `cd /host; umask 077; ${script}`],
+      user: OPERATOR,
+      place: APP,
+      volumes: { "/host": dirname(this.secrets) },
+      env: {
+        CONSUL_HTTP_ADDR: `https://${address}:8501`,
+        CONSUL_CACERT: "secrets/agent-ca.pem",
+        CONSUL_HTTP_TOKEN_FILE: "secrets/management.token",
+      },
+    });
+    assert.equal(await run.ended, 0, `${script}\n${run.log}\n${this.logs}`);
+  }
+
   /** Moves a file or folder out of the first server's data directory, and returns its new path. */
   takeOut(name: string): string {
     const path = join(this.engine.volume(), name);
@@ -104,12 +130,13 @@ export class Deployment {
     fs.copyFileSync(path, join(this.#data.get(0)!, name));
   }
 
-  /** Starts containers, each at a new address. */
+  /** Starts containers, each in a new network namespace and at a new address. */
   start(...places: readonly number[]): void {
     const { engine, secrets } = this;
     for (const place of places) {
       const unit = this.#units.get(place)!;
-      if (!this.#data.has(place)) this.#data.set(place, unit.newVolume(engine));
+      if (!this.#data.has(place)) this.#data.set(place, unit.newVolume(engine, secrets));
+      engine.network.renew(place);
       engine.network.move(place);
       const { address } = engine.network.places[place]!;
       const options = unit.options({ engine, secrets, address, data: this.#data.get(place)! });
@@ -165,8 +192,9 @@ export class Deployment {
     }
   }
 
-  startApp(TOKEN: string): void {
-    const files = { "app.mjs": APP_PROGRAM, "ca.pem": fs.readFileSync(join(this.secrets, "agent-ca.pem"), "utf8") };
+  /** @param program prints "ok" for each round that works */
+  startApp(TOKEN: string, program: string = APP_PROGRAM): void {
+    const files = { "app.mjs": program, "ca.pem": fs.readFileSync(join(this.secrets, "agent-ca.pem"), "utf8") };
     this.#app = this.engine.run({
       command: "/opt/node /app/app.mjs",
       place: APP,
@@ -202,7 +230,7 @@ export class Deployment {
 
   #publish(): void {
     // Only the Compose file has a client agent. It finds the manifest's servers under the names that it knows.
-    const names = Array.from({ length: APP }, (_, place) => {
+    const names = Array.from({ length: PLACES }, (_, place) => {
       const unit = this.#units.get(place);
       if (!unit || !this.#running.has(place)) return [];
       const known = place < CLIENT ? [`server${place + 1}`] : [];

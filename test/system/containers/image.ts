@@ -31,6 +31,8 @@ const PROJECT = ["package.json", "dist", "node_modules", "runtimes", "src"].filt
 export interface Options {
   /** As after the image's name in `docker run`. */
   readonly command?: string | readonly string[];
+  /** The entry point of another image, which has Node and a copy of the executable. */
+  readonly entry?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Folders of this machine, by their place in the container. A place may end in ":ro". */
   readonly volumes?: Readonly<Record<string, string>>;
@@ -83,7 +85,7 @@ export class Engine {
 
   run(options: Options): Container {
     const { command = [], env = {}, volumes = {}, hostname = "box", place = 0, user, isHardened, released } = options;
-    const built = isHardened ? IMAGE_ROOT : undefined;
+    const built = isHardened && !options.entry ? IMAGE_ROOT : undefined;
     const top = built ?? this.#rootFolder();
     const fromEngine = [
       ["/dev/null", "/dev/null"],
@@ -122,12 +124,17 @@ export class Engine {
       isHardened ? `mount -o remount,bind,ro ${top}` : "",
       `exec ${isHardened ? "setpriv --no-new-privs" : ""} chroot ${id ? `--userspec=${id}:${id}` : ""} ${top} "$@"`,
     ].join("\n");
-    const entry = built === undefined ? ENTRY.slice(-1) : ENTRY;
+    const entry = options.entry ?? (built === undefined ? ENTRY.slice(-1) : ENTRY);
     const program = released === undefined ? entry : ["/opt/node", "/opt/released/cli.mjs"];
     const words = typeof command === "string" ? command.split(" ") : command;
-    const variables = Object.fromEntries(captures(FILE, /^ENV (.*)/gm).map((line) => line.split("=")));
+    let variables = Object.fromEntries(captures(FILE, /^ENV (.*)/gm).map((line) => line.split("=")));
     const { enter, address } = this.network.places[place]!;
     const unshare = ["unshare", "--mount", "--uts", "--pid", "--fork", "--kill-child"];
+    if (options.entry) {
+      fs.symlinkSync("/opt/node", `${top}/local/bin/node`);
+      // Such an image has neither our variables, nor the link that leads `proconsul` through our entry point.
+      variables = { PATH: PATH.replace("/usr/local/sbin:", "") };
+    }
     const line = [...enter, ...unshare, "sh", "-ec", script, "sh", ...program, ...words];
     const container = new Container(line, { PATH, HOME: "/root", ...variables, ...env }, address, user);
     this.#started.push(container);
