@@ -73,7 +73,9 @@ test("the commands and options that the manual names exist", () => {
     if (command === undefined || command.hidden) return false;
     if (command.run === undefined && /^ [a-z]/.test(line.slice(command.name.length))) return false;
     const flags = command.name === "agent" ? agentFlagSpecs : flagsOf(command);
-    return captures(line, / -([a-z][\w-]*)/g).every((flag) => flag === "h" || flags.some(({ name }) => name === flag));
+    // What follows "--" belongs to another program.
+    const [own] = line.split(" -- ");
+    return captures(own!, / -([a-z][\w-]*)/g).every((flag) => flag === "h" || flags.some(({ name }) => name === flag));
   });
 });
 
