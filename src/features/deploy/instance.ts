@@ -11,6 +11,7 @@ import { errorMeans } from "../../types/error-phrases.ts";
 import { askAll, type LocalCopy } from "./agents.ts";
 import { isDiscovered, isHealthy, limited, maintenanceOf, markOf, type Means, untilCatalog } from "./catalog.ts";
 import { durationText } from "./flags.ts";
+import { withPresentToken } from "./present-token.ts";
 
 const FORGET_MIN_MS = 60_000;
 /** How long an instance in maintenance waits for its successor. */
@@ -46,8 +47,10 @@ export class Instance {
     this.#service = service;
     this.#mark = io.random(4).toHex();
     const times = { TTL: durationText(ttlMs), DeregisterCriticalServiceAfter: durationText(this.forgetMs) };
+    const copyAt = ({ transport }: CommandClient): AgentTarget =>
+      withPresentToken(atAgent(transport, service, this.#mark, times, [], true), transport);
     const targetAt = (at: CommandClient): RegistrationTarget => {
-      const home = { client: at, copy: atAgent(at.transport, service, this.#mark, times, [], true) };
+      const home = { client: at, copy: copyAt(at) };
       return {
         get id() {
           return home.copy.id;
