@@ -133,13 +133,13 @@ export interface ConnectionSettings {
 export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" | "fetch" | "transport">;
 
 /** How a command reaches one agent. A token from a file is a function, which returns the present one. */
-export interface Connection extends ClientOptions<TokenSource> {
+export interface AgentConnection extends ClientOptions<TokenSource> {
   address: string;
   fetch: Fetch;
 }
 
 /** The present token of a connection, or "". */
-export async function tokenOf({ token }: Pick<Connection, "token">): Promise<string> {
+export async function tokenOf({ token }: Pick<AgentConnection, "token">): Promise<string> {
   return (typeof token === "function" ? await token() : token) ?? "";
 }
 
@@ -177,7 +177,7 @@ function addressIn({ CONSUL_HTTP_ADDR: address = "" }: CliIo["env"]): string {
  * Resolves a command's connection flags for one address. A file may be a pipe, so call this only once.
  * @throws CliError as `resolveConnection` does.
  */
-export async function connectionOf(io: CliIo, flags: FlagValues, address: string): Promise<Connection> {
+export async function connectionOf(io: CliIo, flags: FlagValues, address: string): Promise<AgentConnection> {
   refuseTenancy("namespace", flags.string("namespace") || io.env.CONSUL_NAMESPACE);
   refuseTenancy("partition", flags.string("partition") || io.env.CONSUL_PARTITION);
   const settings = {
@@ -203,7 +203,7 @@ export async function resolveConnection(io: ConnectionIo, settings: ConnectionSe
   return { ...(await agentOf(io, settings)), token: (await resolveToken(io, settings)).token };
 }
 
-async function agentOf(io: ConnectionIo, settings: ConnectionSettings): Promise<Omit<Connection, "token">> {
+async function agentOf(io: ConnectionIo, settings: ConnectionSettings): Promise<Omit<AgentConnection, "token">> {
   const { env } = io;
   const { url: address, ...socket } = locate(settings.address || addressIn(env), env.CONSUL_HTTP_SSL);
   const transport: CliTransportOptions = socket;

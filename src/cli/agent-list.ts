@@ -8,7 +8,7 @@ import { ANSWER_MS, HEDGE_MS } from "../client/retries-and-timeouts.ts";
 import { takesLong } from "../client/silence.ts";
 import { type Carrier, ClientError, type ClientRequest, Transport } from "../client/transport.ts";
 import { CLUSTER_HEADER, CLUSTER_PARAM } from "../types/cluster-pin.ts";
-import type { Connection } from "./agent-address-and-token.ts";
+import type { AgentConnection } from "./agent-address-and-token.ts";
 import { errorText } from "./error-text.ts";
 import type { CliIo } from "./io.ts";
 
@@ -22,14 +22,14 @@ const SILENCE_MS = 60_000;
 /** Finds an agent that answers, and makes clients that fail over. */
 export class AgentList {
   readonly #io: CliIo;
-  readonly #agents: readonly Connection[];
+  readonly #agents: readonly AgentConnection[];
   /** The cluster of the first answer. */
   #cluster = "";
   #search: Promise<string> | undefined;
   #found: { readonly address: string; readonly atMs: number } | undefined;
 
   /** @param agents differ only in their addresses */
-  constructor(io: CliIo, agents: readonly Connection[]) {
+  constructor(io: CliIo, agents: readonly AgentConnection[]) {
     this.#io = io;
     this.#agents = agents.map((agent) => ({ ...agent, address: agent.address.replace(/\/+$/, "") }));
   }
@@ -81,7 +81,7 @@ export class AgentList {
   /** Asks in the order of the list, like Happy Eyeballs (RFC 8305), so that the choice does not depend on chance. */
   async #ask(): Promise<string> {
     const io = this.#io;
-    const isLast = ({ address }: Connection): number => Number(address === this.#found?.address);
+    const isLast = ({ address }: AgentConnection): number => Number(address === this.#found?.address);
     const over = new AbortController();
     const { signal } = over;
     const order = this.#agents.toSorted((a, b) => isLast(b) - isLast(a));
@@ -115,7 +115,7 @@ export class AgentList {
   }
 
   /** Any reply of an agent of the cluster shows that it lives. The route needs no token. */
-  async #probe(agent: Connection, signal: AbortSignal): Promise<{ hasLeader: boolean; cluster: string }> {
+  async #probe(agent: AgentConnection, signal: AbortSignal): Promise<{ hasLeader: boolean; cluster: string }> {
     const transport = new Transport({ ...agent, ...agent.fetch.light, datacenter: undefined });
     const { response, text } = await transport.ask({
       method: "GET",

@@ -10,7 +10,7 @@ import { utf8 } from "../util/bytes.ts";
 import { formatMoment, parseAgeMs } from "../util/moment.ts";
 import { CliError, UsageError } from "./cli-error.ts";
 import type { AgentList } from "./agent-list.ts";
-import { addressesOf, type Connection, connectionOf, locate } from "./agent-address-and-token.ts";
+import { addressesOf, type AgentConnection, connectionOf, locate } from "./agent-address-and-token.ts";
 import type { CliIo } from "./io.ts";
 import { parseLocalMoment } from "./moment.ts";
 import { printable, printableLine } from "./escape-control-characters.ts";
@@ -89,7 +89,7 @@ export class Invocation {
   readonly flags: FlagValues;
   readonly features: CliFeatures;
   readonly #command: CliCommand;
-  #resolved: Promise<Connection> | undefined;
+  #resolved: Promise<AgentConnection> | undefined;
   #list: Promise<AgentList> | undefined;
   #address: string | undefined;
   #client: CommandClient | undefined;
@@ -147,7 +147,7 @@ export class Invocation {
   }
 
   /** How to reach one agent. @param address is one of `addresses`, or replaces them all. @throws as `address` does. */
-  async connection(address?: string): Promise<Connection> {
+  async connection(address?: string): Promise<AgentConnection> {
     address ??= await this.address();
     // The addresses of a list differ in nothing else.
     const shared = await (this.#resolved ??= connectionOf(this.io, this.flags, address));
@@ -236,4 +236,5 @@ export class Invocation {
   }
 }
 
-const clientOf = (connection: Connection): CommandClient => createClient({ ...connection, ...connection.fetch.light });
+const clientOf = (connection: AgentConnection): CommandClient =>
+  createClient({ ...connection, ...connection.fetch.light });

@@ -1,10 +1,10 @@
 // An agent ends a stream of its log or metrics when the stream's token is deleted. After a rotation, it should go on.
 import { ClientError } from "../client/transport.ts";
-import { type Connection, tokenOf } from "./agent-address-and-token.ts";
+import { type AgentConnection, tokenOf } from "./agent-address-and-token.ts";
 
 /** Yields the chunks of a stream. If that ends, and the token has changed since it began, it opens another. */
 export async function* lastingStream(
-  agent: Connection,
+  agent: AgentConnection,
   open: () => Promise<AsyncIterable<Uint8Array> | null>,
 ): AsyncGenerator<Uint8Array> {
   let token = await tokenOf(agent);

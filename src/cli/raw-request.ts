@@ -1,11 +1,11 @@
 // A request that a command passes to its agent as it is, without the client.
-import { type Connection, tokenOf } from "./agent-address-and-token.ts";
+import { type AgentConnection, tokenOf } from "./agent-address-and-token.ts";
 
 /**
  * Like the client, it repeats a refused request if the token has been rotated meanwhile.
  * @param target the path and the query
  */
-export async function rawRequest(agent: Connection, target: string, init: RequestInit): Promise<Response> {
+export async function rawRequest(agent: AgentConnection, target: string, init: RequestInit): Promise<Response> {
   for (let token = await tokenOf(agent); ;) {
     const headers = new Headers([...new Headers(agent.headers), ...new Headers(init.headers)]);
     if (token) headers.set("X-Consul-Token", token);

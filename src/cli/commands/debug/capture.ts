@@ -1,7 +1,7 @@
 // Records the files of a `debug` archive. A file that cannot be captured is reported, and the others continue.
 import { concat, text, utf8 } from "../../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../../util/json.ts";
-import type { Connection } from "../../agent-address-and-token.ts";
+import type { AgentConnection } from "../../agent-address-and-token.ts";
 import type { Invocation } from "../../command.ts";
 import { errorText } from "../../error-text.ts";
 import { lastingStream } from "../../lasting-stream.ts";
@@ -36,13 +36,13 @@ export class Capture {
   /** Why files are missing or incomplete, by name. */
   readonly errors: Record<string, string> = {};
   readonly #call: Invocation;
-  readonly #agent: Connection;
+  readonly #agent: AgentConnection;
   /** Ends the streams when the duration is over. */
   readonly #finished = new AbortController();
   /** Ends all other requests. */
   readonly #abandoned = new AbortController();
 
-  constructor(call: Invocation, agent: Connection) {
+  constructor(call: Invocation, agent: AgentConnection) {
     this.#call = call;
     this.#agent = agent;
   }

@@ -2,7 +2,7 @@
 // command's own connection, so the token and certificates stay in this process. The browser exchanges a one-time code
 // for a secret (the pass) and sends that with each request. A program sends it as its token. This keeps other local
 // users and other web pages from using the port.
-import type { Connection } from "../../../cli/agent-address-and-token.ts";
+import type { AgentConnection } from "../../../cli/agent-address-and-token.ts";
 import { CliError } from "../../../cli/cli-error.ts";
 import type { CliIo } from "../../../cli/io.ts";
 import { rawRequest } from "../../../cli/raw-request.ts";
@@ -13,7 +13,7 @@ const PASS_HEADER = "x-proconsul-pass";
 const NO_PASS = "This link or token is not valid. Run the command that serves this port again for a new one.";
 
 /** Returns the agent for a request. */
-type FindAgent = () => Promise<Connection>;
+type FindAgent = () => Promise<AgentConnection>;
 
 /** A running proxy. */
 export interface ServedPage {
@@ -59,7 +59,7 @@ export function pageProxy(agent: FindAgent, code: string, pass: string): (reques
   };
 }
 
-async function forward(agent: Connection, request: Request, target: string): Promise<Response> {
+async function forward(agent: AgentConnection, request: Request, target: string): Promise<Response> {
   const { method, signal } = request;
   const key = request.headers.get("idempotency-key");
   const headers = key ? { "Idempotency-Key": key } : undefined;

@@ -1,5 +1,5 @@
 // `try`: shows that a deployed datacenter really works, by using it. Not in Consul.
-import { type Connection, tokenOf } from "../../../cli/agent-address-and-token.ts";
+import { type AgentConnection, tokenOf } from "../../../cli/agent-address-and-token.ts";
 import { CliError, type CliCommand, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
@@ -101,7 +101,7 @@ not tried.`,
 };
 
 /** Makes sure that the datacenter answers, and returns whether it is a Worker. */
-async function reach(trial: Trial, { address, datacenter, fetch, headers }: Connection): Promise<boolean> {
+async function reach(trial: Trial, { address, datacenter, fetch, headers }: AgentConnection): Promise<boolean> {
   const { client } = trial;
   const { value: names } = await trial.expect("a first answer", (options) =>
     client.transport.read<string[]>("catalog/datacenters", options),
