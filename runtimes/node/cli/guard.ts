@@ -16,7 +16,7 @@ for dir in /proc/[0-9]*; do
 done`;
 
 /** The guard of one program. */
-export interface Guard {
+export interface ProgramGuard {
   watch(pid: number): void;
   /** Resolves when the guard has ended, and has left the program alone. */
   dismiss(): Promise<void>;
@@ -26,7 +26,7 @@ export interface Guard {
  * An image without a shell gets no guard, and there the container's end kills the program.
  * @param mark the variable that tells the program's processes from others, if they are in our session
  */
-export function startGuard(mark: string | undefined): Guard {
+export function startGuard(mark: string | undefined): ProgramGuard {
   const shared = mark === undefined ? [] : [mark, String(procRow(process.pid)?.session ?? "")];
   const guard = ifAvailable(() =>
     spawn("/bin/sh", ["-c", 'eval "$SCRIPT"', "proconsul-guard", ...shared], {

@@ -7,7 +7,7 @@ import type { ChildExit, ChildHandle, CliSignal, SpawnOptions } from "../../../s
 import { killChild, launchOf } from "../host/launch.ts";
 import { INIT, type ProcessRow, processTable, SHELL } from "../host/process-table.ts";
 import { ifAvailable } from "../host/system-answers.ts";
-import { type Guard, startGuard } from "./guard.ts";
+import { type ProgramGuard, startGuard } from "./guard.ts";
 
 type Signal = CliSignal | "SIGKILL";
 
@@ -15,8 +15,14 @@ const IS_WINDOWS = process.platform === "win32";
 const LOOK_MS = 100;
 /** Ctrl-C may end the program before this process hears of it. A failure is told this much later, to keep the order. */
 const SIGNAL_LAG_MS = 50;
-/** These pass SIGTERM and SIGINT on to their child, which may take a second one as an order to hurry. */
-const FORWARDER = /^(?:npm$|tini)/;
+const SCRIPT_VARIABLE = "npm_lifecycle_event=";
+/** By name, the programs that pass SIGTERM and SIGINT on to their child, which may take a second one as "hurry". */
+const FORWARDERS: readonly [name: RegExp, when: (parent: ProcessRow, child: ProcessRow) => boolean][] = [
+  [/^(?:p?npm$|tini)/, () => true],
+  [/^deno$/, (parent) => parent.words()[1] === "task"],
+  // `bun start` may run a file or a script of package.json, and only a script gets this variable.
+  [/^bun$/, (parent, child) => child.inherited(SCRIPT_VARIABLE) && !parent.inherited(SCRIPT_VARIABLE)],
+];
 
 let sharesGroup: boolean | undefined;
 
@@ -34,7 +40,7 @@ function isAtTerminal(): boolean {
 export class ProcessTree implements ChildHandle {
   readonly exit: Promise<ChildExit>;
   #child: ChildProcess | undefined;
-  #guard: Guard | undefined;
+  #guard: ProgramGuard | undefined;
   /** In a shared group, an orphan is known by this variable, which it has inherited. */
   readonly #mark: string | undefined;
   /** The IDs of the processes at the last look. */
@@ -52,11 +58,7 @@ export class ProcessTree implements ChildHandle {
       const child = spawn(...launchOf(words, { env: marked, detached, stdio: [input, "inherit", "inherit"] }));
       this.#child = child;
       if (child.pid !== undefined) this.#guard?.watch(child.pid);
-      // Outside the terminal's session, the program does not hear that the window has another size.
-      const resized = (): void => this.kill("SIGWINCH");
-      if (detached && process.listenerCount("SIGWINCH") === 0) process.on("SIGWINCH", resized);
       child.once("error", reject).once("exit", (code, signal) => {
-        if (detached) process.off("SIGWINCH", resized);
         if (code === 0) return resolve({ code, signal });
         const exit = { code, signal, ...(signal !== null && { signalNumber: constants.signals[signal] }) };
         // After a stall, timers run before the signals that have come meanwhile.
@@ -118,9 +120,10 @@ export class ProcessTree implements ChildHandle {
   #tell(rows: readonly ProcessRow[], members: readonly ProcessRow[]): void {
     const { signal, told, deaf } = this.#stop!;
     const isPassedOn = signal === "SIGTERM" || signal === "SIGINT";
-    const forwarders = members.filter((row) => isPassedOn && FORWARDER.test(row.name())).map((row) => row.pid);
+    const byId = new Map(members.map((row) => [row.pid, row]));
     for (const row of rows) {
-      if (told.has(row.pid) || forwarders.includes(row.parent)) continue;
+      const parent = byId.get(row.parent);
+      if (told.has(row.pid) || (isPassedOn && parent !== undefined && passesOn(parent, row))) continue;
       told.add(row.pid);
       if (signal !== "SIGTERM" && !row.catches(constants.signals[signal])) deaf.add(row.pid);
       send(row.pid, signal);
@@ -169,6 +172,9 @@ export class ProcessTree implements ChildHandle {
     return this.#child?.pid !== undefined && this.#child.exitCode === null && this.#child.signalCode === null;
   }
 }
+
+const passesOn = (parent: ProcessRow, child: ProcessRow): boolean =>
+  FORWARDERS.some(([name, when]) => name.test(parent.name()) && when(parent, child));
 
 function withDescendants(roots: readonly ProcessRow[], rows: readonly ProcessRow[]): ProcessRow[] {
   const children = Map.groupBy(rows, (row) => row.parent);

@@ -17,7 +17,9 @@ export interface ProcessRow {
   readonly isZombie: boolean;
   /** Whether it has a handler for the signal with this number. True if unknown. */
   catches(signal: number): boolean;
-  /** The first word of its command line, without the folder. For a script, that is the interpreter. */
+  /** Its command line, split at spaces too, because a program may have replaced it with a title. */
+  words(): string[];
+  /** The first word, without the folder. For a script, that is the interpreter. */
   name(): string;
   /** Whether it was started with this text in its environment. */
   inherited(text: string): boolean;
@@ -61,7 +63,7 @@ export function procRow(pid: number): ProcessRow | null {
     // The state is that of the first thread. The others may still hold a port.
     isZombie: fields[0] === "Z" && field(20) <= 1,
     catches: (signal) => ((field(34) >>> (signal - 1)) & 1) === 1,
-    name: () => nameOf(procFile(pid, "cmdline")),
+    ...commandOf(() => procFile(pid, "cmdline")),
     inherited: (text) => procFile(pid, "environ").includes(text),
   };
 }
@@ -85,10 +87,13 @@ export function rowsOfPs(): ProcessRow[] {
       hasTerminal: Number(foreground) > 0,
       isZombie: state.startsWith("Z"),
       catches: () => true,
-      name: () => nameOf(command),
+      ...commandOf(() => command),
       inherited: (wanted) => command.includes(wanted),
     }),
   );
 }
 
-const nameOf = (command: string): string => basename(command.replaceAll("\0", " ").split(" ", 1)[0]!);
+function commandOf(read: () => string): Pick<ProcessRow, "words" | "name"> {
+  const words = (): string[] => read().replaceAll("\0", " ").split(" ");
+  return { words, name: () => basename(words()[0]!) };
+}

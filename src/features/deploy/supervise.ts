@@ -54,7 +54,7 @@ export async function supervise(means: Means, run: Supervised): Promise<Omit<Out
     else if (isStopping) program!.killAll(run.stopSignal ?? signal);
     else hurry.abort();
   };
-  const off = io.onSignal(heard, [...FATAL_SIGNALS, "SIGUSR1", run.stopSignal ?? "SIGTERM"]);
+  const off = io.onSignal(heard, [...FATAL_SIGNALS, "SIGUSR1", "SIGWINCH", run.stopSignal ?? "SIGTERM"]);
   const offShell = run.supervisor.whenShellEnds(() => {
     if (stop.signal.aborted) return;
     say("the shell that waited for this command has ended, so the program is stopped");

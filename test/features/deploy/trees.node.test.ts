@@ -1,7 +1,7 @@
 // `run`, `lock` and `watch` with npm, inits, nginx and terminals. runtimes.node.test.ts has what differs by runtime.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, symlinkSync } from "node:fs";
 import { after, before, test, type TestContext } from "node:test";
 import { procRow, type ProcessRow, rowsOfPs } from "../../../runtimes/node/host/process-table.ts";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
@@ -44,20 +44,29 @@ scenario("the server behind `npm start` and its shell gets the signal, and is wa
   assert.equal(await endOf(run), 143);
 });
 
-scenario("npm's own child gets the signal only from npm", async (scene) => {
-  const run = await scene.healthy([...scene.run("-grace=0s"), ...scene.npm(`exec ${scene.worker}`)]);
-  // While npm is stopped, it cannot pass the signal on, and two signals cannot merge.
-  const npm = procRow(workersOf(run)[0]!)!.parent;
-  process.kill(npm, "SIGSTOP");
-  run.child.kill("SIGTERM");
-  await eventually("npm has the signal", () =>
-    /ShdPnd:\s*0*4000$/m.test(readFileSync(`/proc/${npm}/status`, "latin1")),
-  );
-  process.kill(npm, "SIGCONT");
-  await says(run, "got SIGTERM");
-  scene.finish();
-  assert.deepEqual([await endOf(run), signalsOf(run)], [0, ["SIGTERM"]]);
-});
+for (const runner of ["npm", "bun", "deno"] as const)
+  scenario(`a script of ${runner} gets the signal only from ${runner}`, async (scene) => {
+    const npm = scene.npm(runner === "deno" ? scene.worker : `exec ${scene.worker}`);
+    const [program] = toolCommand(runner === "npm" ? "node" : runner);
+    // By the name that it has when it is installed.
+    symlinkSync(program!, `${scene.dir}/${runner}`);
+    const other = [`${scene.dir}/${runner}`, runner === "bun" ? "run" : "task", `--cwd=${scene.dir}`, "start"];
+    const words = runner === "npm" ? npm : ["env", "-u", "npm_lifecycle_event", ...other];
+    const run = await scene.healthy([...scene.run("-grace=0s"), ...words]);
+    // A stopped process keeps its signals where they can be seen, and passes none on.
+    const pids = [procRow(workersOf(run)[0]!)!.parent, workersOf(run)[0]!];
+    const status = (pid: number): string => readFileSync(`/proc/${pid}/status`, "latin1");
+    const hasSignal = (pid: number): boolean => /ShdPnd:.*[4-7c-f]...$/m.test(status(pid));
+    for (const pid of pids) process.kill(pid, "SIGSTOP");
+    await eventually("they are stopped", () => pids.every((pid) => status(pid).includes("(stopped)")));
+    run.child.kill("SIGTERM");
+    await eventually("the parent has the signal", () => hasSignal(pids[0]!));
+    await eventually("all are sent", () => status(run.child.pid!).includes("(sleeping)"));
+    assert.ok(!hasSignal(pids[1]!));
+    for (const pid of pids) process.kill(pid, "SIGCONT");
+    scene.finish();
+    assert.deepEqual([await endOf(run), signalsOf(run)], [0, ["SIGTERM"]]);
+  });
 
 scenario("other signals go to the first process, and -kill-after ends them all", async (scene) => {
   const script = `trap 'echo reloads' HUP; ${scene.worker} & while :; do wait; done`;

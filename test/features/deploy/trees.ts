@@ -1,6 +1,6 @@
 // Programs that consist of several processes, and what `run` and `lock` must do with them on every runtime.
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
@@ -50,7 +50,6 @@ export class Scene {
     return join(this.dir, name);
   }
 
-  has = (name: string): boolean => existsSync(join(this.dir, name));
   finish = (): void => void this.write("finish", "");
   /** The words of `run`, up to the program. */
   run = (...flags: string[]): string[] => [...this.#tool, "run", `-name=${this.name}`, ...flags, "--"];
