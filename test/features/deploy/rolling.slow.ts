@@ -1,19 +1,36 @@
-// Ten rounds of a rolling deploy under load, in both ways that the manual describes.
+// Ten rounds of rolling deploys under load, in both ways that the manual describes.
+// Runner: 2 cores
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HUNG_MS } from "../../support/eventually.ts";
-import { assertNoFailure, rollOut } from "./rolling.ts";
+import { buildBinary } from "../../../scripts/binary.ts";
+import { HUNG_MS, temporaryDir } from "../../support/eventually.ts";
+import { RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
+import { assertNoFailure } from "./rolling-callers.ts";
+import { programsUnavailable } from "./rolling-programs.ts";
+import { Site } from "./rolling.ts";
 
-for (const way of ["run", "drain"] as const)
-  test(
-    `two instances are deployed ten times with ${way}, and no request fails`,
-    { timeout: 3 * HUNG_MS },
-    async (t) => {
-      assertNoFailure(await rollOut(t, { way, rounds: 10 }));
-    },
-  );
+const OPTIONS = { skip: programsUnavailable(), timeout: 6 * HUNG_MS };
 
-test("without the grace, the callers that cache see failures", { timeout: HUNG_MS }, async (t) => {
-  const { dns, workerd } = await rollOut(t, { way: "run", rounds: 2, flags: ["-grace=0s"] });
-  assert.ok(dns!.failures.length > 0 && workerd!.failures.length > 0);
+test(
+  "ten deploys fail no request while a token is rotated and a server dies, and a crash stops one",
+  OPTIONS,
+  async (t) => {
+    const dir = temporaryDir();
+    t.after(dir.remove);
+    const tools = [...RUNTIMES.map(toolCommand), [(await buildBinary(dir.path)).executable]];
+    const site = await Site.start(t, { programs: ["npm", "script", "tini", "nginx"], tools });
+    assertNoFailure(await site.deploy(10, true));
+    await site.deployCrash();
+  },
+);
+
+test("ten deploys with `services drain` fail no request", OPTIONS, async (t) => {
+  const site = await Site.start(t, { programs: ["node"], isWithoutRun: true });
+  assertNoFailure(await site.deploy(10));
+});
+
+test("without the grace, the callers that cache see failures", OPTIONS, async (t) => {
+  const site = await Site.start(t, { programs: ["node"], flags: ["-grace=0s"] });
+  const tally = await site.deploy(2);
+  for (const way of ["DNS", "the client", "workerd"]) assert.notDeepEqual(tally[`node by ${way}`]!.failures, [], way);
 });
