@@ -191,8 +191,8 @@ export async function connectionOf(io: CliIo, flags: FlagValues, address: string
     keyFile: flags.string("client-key"),
     serverName: flags.string("tls-server-name"),
   };
-  const connection = await agentOf(io, settings);
   const { token, path, isFallback } = await resolveToken(io, settings);
+  const connection = await agentOf(io, settings);
   if (!path) return { ...connection, token };
   const file = new (await import("./token-file.ts")).TokenFile(io, path, token, isFallback);
   return { ...connection, token: () => file.token() };
@@ -200,7 +200,8 @@ export async function connectionOf(io: CliIo, flags: FlagValues, address: string
 
 /** @throws CliError if an address, file or variable is invalid, or the runtime lacks the transport. */
 export async function resolveConnection(io: ConnectionIo, settings: ConnectionSettings): Promise<ClientOptions> {
-  return { ...(await agentOf(io, settings)), token: (await resolveToken(io, settings)).token };
+  const { token } = await resolveToken(io, settings);
+  return { ...(await agentOf(io, settings)), token };
 }
 
 async function agentOf(io: ConnectionIo, settings: ConnectionSettings): Promise<Omit<AgentConnection, "token">> {

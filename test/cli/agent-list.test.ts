@@ -138,7 +138,7 @@ function equip(io: FakeIo): void {
     archive: unused,
     installer: async () => ({ absolute: String, list: async () => [] }),
     memoryAgent: unused,
-    supervisor: async () => ({ start: unused }),
+    supervisor: async () => ({ whenShellEnds: () => () => {}, isStuckBehindShell: () => false }),
   });
 }
 
