@@ -22,9 +22,8 @@ const lineOf = (page: string, pattern: RegExp): string =>
   captures(read(`docs/${page}.md`), pattern)[0] ?? assert.fail(`${page}.md has no line like ${pattern}`);
 
 const MANUAL = {
-  create: lineOf("deploying", /^(proconsul acl token create-app web.*) -format=json/gm),
-  save: lineOf("deploying", /^proconsul acl token create-app web.*( -format=json \|.*)/gm),
-  clone: lineOf("operating/acl-tokens", /^(proconsul acl token clone -accessor-id=ACCESSOR)/gm),
+  create: lineOf("deploying", /^(proconsul acl token create-app web .*)/gm),
+  clone: lineOf("operating/acl-tokens", /^(proconsul acl token clone -accessor-id=ACCESSOR .*)/gm),
   delete: lineOf("operating/acl-tokens", /^(proconsul acl token delete -accessor-id=ACCESSOR)/gm),
   run: lineOf("deploying", /^ExecStart=\S+ (run .*?) -- /gm),
   wait: lineOf("deploying", /^systemctl restart web && proconsul (services wait .*-stable.*)/gm),
@@ -93,7 +92,7 @@ export class Site {
   /** Deploys both instances of each service in turn. With `hasFaults`, the tokens are rotated and then a server dies. */
   async deploy(rounds: number, hasFaults = false): Promise<Tally> {
     const { programs } = this.#rollout;
-    await this.#manage("callers", MANUAL.create + MANUAL.save);
+    await this.#manage("callers", MANUAL.create);
     const token = readFileSync(this.#tokenFile("callers"), "utf8").trim();
     let turns = 0;
     let faults = Promise.resolve();
@@ -149,7 +148,7 @@ export class Site {
   }
 
   async #addService(service: Instance["service"]): Promise<void> {
-    await this.#manage(service, MANUAL.create + MANUAL.save);
+    await this.#manage(service, MANUAL.create);
     const ports = await freePorts(2);
     const instances = ports.map((port, at) => ({ service, id: `${service}-${at + 1}`, port, version: 0 }));
     this.#instances.push(...instances);
@@ -205,7 +204,7 @@ export class Site {
   async #rotate(service: string): Promise<void> {
     const old = readFileSync(this.#tokenFile(service), "utf8").trim();
     const { AccessorID } = (await this.#asked.api("GET", "acl/token/self", old)).json;
-    const lines = [MANUAL.clone + MANUAL.save, MANUAL.delete];
+    const lines = [MANUAL.clone, MANUAL.delete];
     await this.#manage(service, lines.join("\n").replaceAll("ACCESSOR", AccessorID));
     await eventually(
       "the old token is gone",
@@ -262,7 +261,9 @@ export class Site {
 
   async #succeed(instance: Instance, line: string): Promise<void> {
     const { code, output } = this.#command(instance, line);
-    assert.equal(await code, 0, `${line}: ${output()}\n${instance.running?.output()}`);
+    if ((await code) === 0) return;
+    const logs = this.#servers.map(({ name, log }) => `--- ${name}\n${log.slice(-1500)}`);
+    assert.fail([`${line}: ${output()}`, instance.running?.output(), ...logs].join("\n"));
   }
 
   #entries(service: string): Promise<ServiceEntry[]> {
