@@ -1,4 +1,5 @@
 // A service whose last instance has failed and then expired is in no list. Without alerts, only the journal knows it.
+import { hasHeartbeats } from "../types/heartbeat-check.ts";
 import { isMaintenanceId } from "../types/maintenance.ts";
 import { type ChangesRow, timeOf } from "./changes.ts";
 
@@ -22,7 +23,7 @@ export function expiredServices(rows: readonly ChangesRow[], nowMs: number): Exp
     if (row.Kind !== "check") continue;
     if (row.After !== null) changedAt.set(row.Key, timeOf(row));
     else if (isMaintenanceId(row.Before?.CheckID ?? "")) heldAt.add(row.Index);
-    else if (row.Before?.Notes?.startsWith("Heartbeats from")) latest.set(row.Before.ServiceName ?? "", row);
+    else if (hasHeartbeats(row.Before?.Notes)) latest.set(row.Before?.ServiceName ?? "", row);
   }
   const hasExpired = (row: ChangesRow): boolean =>
     row.Before?.Status === "critical" &&

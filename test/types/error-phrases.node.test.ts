@@ -55,6 +55,7 @@ const ALLOWED: Record<string, number> = {
   "src/client/received.ts": 1,
   "src/client/registration/at-agent.ts": 1,
   "src/agent/pool/older-agents.ts": 1,
+  "src/types/heartbeat-check.ts": 2,
   "src/client/routing/chain-transport.ts": 1,
   "src/client/send-once.ts": 1,
   "src/client/foreign-replies.ts": 3,

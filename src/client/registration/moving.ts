@@ -13,7 +13,7 @@ import { type AgentTransport, isReady, SharedQuestions } from "./readiness.ts";
 const shared = new WeakMap<Transport, SharedQuestions>();
 
 /** One address, and the instance's copy there. */
-export interface AgentPlace {
+export interface MovingPlace {
   readonly address: string;
   readonly agent: AgentTransport;
   readonly copy: RegistrationTarget;
@@ -24,7 +24,7 @@ export interface AgentPlace {
 export interface MovingOptions {
   /** The registrations of one transport share their questions. */
   readonly transport: Transport;
-  readonly places: readonly AgentPlace[];
+  readonly places: readonly MovingPlace[];
   readonly service: RegisteredService;
   readonly ttlMs: number;
   readonly now: () => number;
@@ -36,12 +36,12 @@ export interface MovingOptions {
 /** Keeps the instance at one agent, its home, until another one is ready and that one is not. */
 export class MovingTarget implements RegistrationTarget {
   readonly #options: MovingOptions;
-  readonly #places: readonly AgentPlace[];
+  readonly #places: readonly MovingPlace[];
   /** The pause between questions, and how long an agent may be silent before the next is asked too. */
   readonly #silenceMs: number;
-  #home: AgentPlace;
+  #home: MovingPlace;
   /** Who took the last heartbeat. */
-  #reportedTo: AgentPlace | undefined;
+  #reportedTo: MovingPlace | undefined;
   /** Ends the removals that run in the background. */
   #removals = new AbortController();
 
@@ -64,7 +64,7 @@ export class MovingTarget implements RegistrationTarget {
   }
 
   async report(status: CheckStatus, output: string, signal: AbortSignal): Promise<void> {
-    const failed = new Set<AgentPlace>();
+    const failed = new Set<MovingPlace>();
     for (;;) {
       // In the background, `pause` has just asked.
       if (this.#home !== this.#reportedTo || !this.#options.background) await this.#choose(signal, failed);
@@ -102,7 +102,7 @@ export class MovingTarget implements RegistrationTarget {
   #untilMoved(
     signal: AbortSignal,
     task: (signal: AbortSignal) => Promise<unknown>,
-    except?: Set<AgentPlace>,
+    except?: Set<MovingPlace>,
   ): Promise<unknown> {
     const home = this.#home;
     const watch = async (inner: AbortSignal): Promise<void> => {
@@ -115,10 +115,10 @@ export class MovingTarget implements RegistrationTarget {
   }
 
   /** Makes the first agent that is ready the home. The present one has a head start, and stays if none is ready. */
-  #choose(signal: AbortSignal, except?: Set<AgentPlace>): Promise<void> {
+  #choose(signal: AbortSignal, except?: Set<MovingPlace>): Promise<void> {
     return this.#scoped(signal, async (inner) => {
-      let found!: (place: AgentPlace) => void;
-      const first = new Promise<AgentPlace>((resolve) => (found = resolve));
+      let found!: (place: MovingPlace) => void;
+      const first = new Promise<MovingPlace>((resolve) => (found = resolve));
       for (const place of this.#fromHome(except)) {
         const asking = this.#isReady(place, inner).then((ready) => void (ready && found(place)));
         const ready = await Promise.race([first, asking, this.#options.sleep(this.#silenceMs, inner)]);
@@ -128,7 +128,7 @@ export class MovingTarget implements RegistrationTarget {
     });
   }
 
-  #isReady({ address, agent }: AgentPlace, signal: AbortSignal): Promise<boolean> {
+  #isReady({ address, agent }: MovingPlace, signal: AbortSignal): Promise<boolean> {
     const { transport, background, now } = this.#options;
     // Without background work this may be a Worker, whose requests cannot wait for each other's.
     if (!background) return isReady(agent, signal);
@@ -136,7 +136,7 @@ export class MovingTarget implements RegistrationTarget {
     return shared.get(transport)!.isReady(address, agent, now(), this.#silenceMs, signal);
   }
 
-  #fromHome(except?: Set<AgentPlace>): AgentPlace[] {
+  #fromHome(except?: Set<MovingPlace>): MovingPlace[] {
     const at = this.#places.indexOf(this.#home);
     return [...this.#places.slice(at), ...this.#places.slice(0, at)].filter((place) => !except?.has(place));
   }
@@ -151,11 +151,11 @@ export class MovingTarget implements RegistrationTarget {
   #removeOldCopies(limitMs: number): Promise<unknown> {
     this.#removals.abort();
     const { signal } = (this.#removals = new AbortController());
-    const remove = async (place: AgentPlace): Promise<void> => {
+    const remove = async (place: MovingPlace): Promise<void> => {
       const isLeft = await within(this.#options.sleep, limitMs, signal, place.copy.leave).then(() => false, isOutage);
       if (!signal.aborted) place.mayHaveCopy = isLeft;
     };
-    const isOld = (place: AgentPlace): unknown => place !== this.#home && place.mayHaveCopy;
+    const isOld = (place: MovingPlace): unknown => place !== this.#home && place.mayHaveCopy;
     return Promise.all(this.#places.filter(isOld).map(remove));
   }
 }

@@ -9,7 +9,7 @@ import { isOutage, report } from "../outage.ts";
 import { atAgent } from "./at-agent.ts";
 import { givenChecks } from "./given-checks.ts";
 import { inCatalog } from "./in-catalog.ts";
-import { type AgentPlace, MovingTarget } from "./moving.ts";
+import { type MovingPlace, MovingTarget } from "./moving.ts";
 import type { RegisteredService, RegistrationTarget } from "./place.ts";
 import { addressOf } from "./place.ts";
 import { requireSameMachine } from "./same-machine.ts";
@@ -95,8 +95,8 @@ export async function register(
   const times = { TTL: durationOf(ttlMs), DeregisterCriticalServiceAfter: durationOf(forgetMs) };
   const copyAt = (agent: Pick<Transport, "ask">): RegistrationTarget =>
     atAgent(agent, service, mark, { ...own, ...times }, others);
-  const placeAt = (address: string): AgentPlace => {
-    const agent: AgentPlace["agent"] = {
+  const placeAt = (address: string): MovingPlace => {
+    const agent: MovingPlace["agent"] = {
       ask: (sent) => transport.ask({ ...sent, options: atAddress(address, { ...sent.options }) }),
     };
     return { address, agent, copy: copyAt(agent) };

@@ -5,8 +5,9 @@ import { addressOf } from "../../client/registration/place.ts";
 import { HEDGE_MS } from "../../client/retries-and-timeouts.ts";
 import { segment } from "../../client/transport.ts";
 import type { AgentServiceHealth } from "../../client/types.ts";
+import { hasLapsed } from "../../types/heartbeat-check.ts";
 import { AGENT_HEADER } from "../../types/instance-headers.ts";
-import { limited, markOf, type Means } from "./catalog.ts";
+import { limited, markOf, mayPass, type Means } from "./catalog.ts";
 
 /** Twelve connections miss a balancer that picks among two agents at random once in 2,000 times. */
 const LANES = 3;
@@ -28,7 +29,7 @@ export async function meansOf(call: Invocation): Promise<Means> {
 }
 
 /**
- * Asks all agents at once. Once one of several has answered, the others have a second left.
+ * Asks all agents at once. Once one of several has answered or refused, the others have a second left.
  * @throws ClientError if none answers, or the signal's reason
  */
 export async function askAll<T>(
@@ -38,10 +39,22 @@ export async function askAll<T>(
 ): Promise<T[]> {
   const over = new AbortController();
   const answers: T[] = [];
+  const errors: unknown[] = [];
+  const heard = Promise.withResolvers<void>();
   return limited(io, Infinity, outer, async () => {
-    const asked = agents.map(async (agent) => answers.push(await ask(agent, over.signal)));
-    await Promise.any(asked).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error));
-    await Promise.race([Promise.allSettled(asked), io.sleep(HEDGE_MS, over.signal)]);
+    const all = Promise.all(
+      agents.map(async (agent) => {
+        try {
+          answers.push(await ask(agent, over.signal));
+        } catch (error) {
+          if (mayPass(error)) return void errors.push(error);
+          errors.unshift(error);
+        }
+        heard.resolve();
+      }),
+    );
+    await Promise.race([all, heard.promise.then(() => io.sleep(HEDGE_MS, over.signal))]);
+    if (answers.length === 0) throw errors[0];
     return [...answers];
   }).finally(() => over.abort());
 }
@@ -68,7 +81,7 @@ export async function onlyCopyOf(means: Means, id: string, outer: AbortSignal): 
 
 /** An agent that restarts brings back a copy that has moved meanwhile. */
 const isAbandoned = (copy: LocalCopy): boolean =>
-  markOf(copy) !== undefined && (copy.Checks ?? []).some(({ Output }) => Output.startsWith("TTL expired"));
+  markOf(copy) !== undefined && (copy.Checks ?? []).some(({ Output }) => hasLapsed(Output));
 
 /** Reads the headers of an agent's reply about a service's health. @throws ClientError */
 export async function healthHeaders(

@@ -1,5 +1,6 @@
 // What discovery says about the instances of a service, and waiting for that to change.
 import { aggregateStatus } from "../../check/status-and-thresholds.ts";
+import { markIn } from "../../types/heartbeat-check.ts";
 import { isMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import type { CliIo } from "../../cli/io.ts";
 import { within } from "../../client/clock.ts";
@@ -49,9 +50,7 @@ export const maintenanceOf = ({ Service, Checks }: Checked): string | undefined 
 
 /** What tells the process of `run` behind an instance from all others. Undefined for other instances. */
 export const markOf = ({ Service, Checks }: Checked): string | undefined =>
-  /^Heartbeats from .*\b([\da-f]{8})$/.exec(
-    Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`)?.Notes ?? "",
-  )?.[1];
+  markIn(Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`)?.Notes);
 
 /** Such as "web-1 on n1". */
 export const nameOf = ({ Service, Node }: ServiceEntry): string => `${Service.ID} on ${Node.Node}`;

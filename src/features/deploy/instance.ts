@@ -29,7 +29,7 @@ interface Home {
 }
 
 /** What the agents and the catalog hold about one program. Its methods throw ClientError, or their signal's reason. */
-export class Instance {
+export class ProgramInstance {
   /** How long it may be critical before its agent removes it. */
   readonly forgetMs: number;
   readonly #means: Means;

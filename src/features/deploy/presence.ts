@@ -7,8 +7,8 @@ import { errorMeans } from "../../types/error-phrases.ts";
 import { requireFixedAgents } from "./agents.ts";
 import { limited, mayPass, type Means, PAUSE_MS } from "./catalog.ts";
 import { durationText } from "./flags.ts";
-import { Instance } from "./instance.ts";
-import type { ProbeOutcome, ProgramProbe } from "./probe.ts";
+import { ProgramInstance } from "./instance.ts";
+import type { ProgramOutcome, ProgramProbe } from "./probe.ts";
 
 /** The TTL lasts for this many heartbeats. */
 const BEATS_PER_TTL = 3;
@@ -20,7 +20,7 @@ const SHARED_PORT_MS = 5000;
 const QUIET_START_MS = 10_000;
 /** Agents hold back a new output while the status stays, so this one must remain true. */
 const NOT_YET = 'The program has not passed its check yet. The log of "proconsul run" says why';
-const RUNS: ProbeOutcome = { status: "passing", output: "The program runs" };
+const RUNS: ProgramOutcome = { status: "passing", output: "The program runs" };
 
 /** How a program is registered and checked. */
 export interface PresenceOptions {
@@ -38,8 +38,8 @@ export class Presence {
   wasOffered = false;
   readonly #means: Means;
   readonly #options: PresenceOptions;
-  readonly #instance: Instance;
-  #outcome: ProbeOutcome = { status: "critical", output: NOT_YET };
+  readonly #instance: ProgramInstance;
+  #outcome: ProgramOutcome = { status: "critical", output: NOT_YET };
   /** Aborts when the status changes, to send a heartbeat at once. */
   #news = new AbortController();
   #isPortShared = false;
@@ -53,7 +53,7 @@ export class Presence {
     this.#means = means;
     this.#options = options;
     this.#stated = { isAdvice: false, atMs: means.io.now() };
-    this.#instance = new Instance(means, options.service, BEATS_PER_TTL * options.intervalMs);
+    this.#instance = new ProgramInstance(means, options.service, BEATS_PER_TTL * options.intervalMs);
   }
 
   /** The instance's present ID. */

@@ -11,7 +11,7 @@ const LOOPBACK = "127.0.0.1";
 const ASIDE_MS = 1000;
 
 /** The result of a check. */
-export interface ProbeOutcome extends CheckOutcome {
+export interface ProgramOutcome extends CheckOutcome {
   /** The output says what to change, so waiting will not help. */
   readonly isAdvice?: true;
 }
@@ -21,7 +21,7 @@ export type ProgramProbe = (
   timeoutMs: number,
   signal: AbortSignal,
   nodeAddress?: (signal: AbortSignal) => Promise<string | undefined>,
-) => Promise<ProbeOutcome>;
+) => Promise<ProgramOutcome>;
 
 /** What the flags say about the program. */
 export interface ProbeTarget {
@@ -61,7 +61,7 @@ export function probeOf(io: CliIo, supervisor: Supervisor, target: ProbeTarget):
   };
 }
 
-const onlyLoopback = (host: string, port: number): ProbeOutcome => ({
+const onlyLoopback = (host: string, port: number): ProgramOutcome => ({
   status: "critical",
   output:
     `The program answers at ${placeOf(LOOPBACK, port)}, but refuses connections at ${placeOf(host, port)}, which ` +

@@ -202,6 +202,16 @@ test("a token that may read the service learns its DNS TTL", async (t) => {
   assert.deepEqual([stranger.status, stranger.header("X-Proconsul-DNS-TTL")], [403, null]);
 });
 
+test("a refusal is told although another agent of the list is silent", async (t) => {
+  const stage = await stageOf(t, WITH_ACLS);
+  await stage.register("web-1");
+  const drain = stage.start("services drain -id=web-1 -http-addr=a:1,b:1", (io) => {
+    io.before = (_, url) => url.includes("//a:1") && new Promise(() => {});
+  });
+  await stage.until(() => drain.code === 1);
+  assert.match(drain.err, /Permission denied/);
+});
+
 test("`wait -stable` returns after its time", async (t) => {
   const stage = await stageOf(t);
   await healthy(stage, "-port=80");
