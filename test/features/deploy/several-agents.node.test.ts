@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { test, type TestContext } from "node:test";
+import type { ServiceEntry } from "../../../src/client/types.ts";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import type { ServerProcess } from "../../system/clusters/group.ts";
@@ -36,9 +37,9 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
     first,
     ...(await Promise.all(["s2", "s3"].map((name) => agents.start(name, ...WORDS, joining(first))))),
   ];
-  const get = async (path: string, method = "GET"): Promise<any> => {
+  const get = async (path: string) => {
     const { base } = servers.find(({ isRunning }) => isRunning)!;
-    const reply = await fetch(`${base}/v1/${path}`, { method, headers: { "X-Consul-Token": ROOT } });
+    const reply = await fetch(`${base}/v1/${path}`, { headers: { "X-Consul-Token": ROOT } });
     return reply.ok ? reply.json() : null;
   };
   await agents.until("all three vote", async () => (await get("catalog/nodes"))?.length === 3);
@@ -70,9 +71,9 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
   const run = (address = list): Launched => start(flags, address, "--", ...server(port));
   /** Each copy in the catalog, as its node and whether it is in maintenance. */
   const copies = async (): Promise<[string, boolean][] | undefined> =>
-    (await get("health/service/web"))?.map(({ Node, Checks }: any) => [
+    (await get("health/service/web"))?.map(({ Node, Checks }: ServiceEntry) => [
       Node.Node,
-      Checks.some(({ CheckID }: any) => CheckID.startsWith("_service_maintenance")),
+      Checks.some(({ CheckID }) => CheckID.startsWith("_service_maintenance")),
     ]);
   const home = async (): Promise<ServerProcess> => {
     const [[node]] = (await copies()) as [[string, boolean]];
