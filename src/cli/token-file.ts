@@ -7,6 +7,8 @@ import type { CliIo } from "./io.ts";
 /** If the file stops giving a token, requests wait this long for its writer or its disk. Then they use the last one. */
 const PATIENCE_MS = 1000;
 const RETRY_MS = 50;
+/** A busy machine delays a read for a second too, so only this much more is worth a warning. */
+const HUNG_MS = 10_000;
 const ANY_UUID = "00000000-0000-0000-0000-000000000000";
 const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
@@ -52,12 +54,20 @@ export class TokenFile {
 
   /** @param fault is null if no read has ended */
   #fallBack(fault: string | null): void {
-    const warning = `Warning: the token file ${this.#path} ${fault ?? "is slow to read"}, so the last token stays in use.`;
-    if (!this.#isFallback) this.#io.stderr(printable(`${warning}\n`));
+    const isNews = !this.#isFallback;
+    const warn = (what: string): void => {
+      const warning = `Warning: the token file ${this.#path} ${what}, so the last token stays in use.\n`;
+      if (isNews) this.#io.stderr(printable(warning));
+    };
     this.#isFallback = true;
-    if (fault !== null) return;
+    if (fault !== null) return warn(fault);
     this.#isStuck = true;
-    void this.#lastRead.then(() => (this.#isStuck = false));
+    const read = new AbortController();
+    void this.#lastRead.then(() => {
+      this.#isStuck = false;
+      read.abort();
+    });
+    void this.#io.sleep(HUNG_MS, read.signal).then(() => read.signal.aborted || warn("is slow to read"));
   }
 
   /**

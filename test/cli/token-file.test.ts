@@ -69,6 +69,9 @@ test("a hung disk delays one request, and holds one read", async () => {
   const second = file.token();
   io.advance(1000);
   assert.deepEqual([await first, await second, await file.token(), reads], [OLD, OLD, OLD, 1]);
+  assert.equal(io.err, "");
+  io.advance(10_000);
+  await until(() => io.err !== "");
   assert.match(io.err, /^Warning: the token file token is slow to read[^\n]*\n$/);
   disk.resolve(Buffer.from(NEW));
   await until(() => reads === 2);
