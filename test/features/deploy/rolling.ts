@@ -23,8 +23,7 @@ const lineOf = (page: string, pattern: RegExp): string =>
 
 const MANUAL = {
   create: lineOf("deploying", /^(proconsul acl token create-app web .*)/gm),
-  clone: lineOf("operating/acl-tokens", /^(proconsul acl token clone -accessor-id=ACCESSOR .*)/gm),
-  delete: lineOf("operating/acl-tokens", /^(proconsul acl token delete -accessor-id=ACCESSOR)/gm),
+  rotate: lineOf("operating/acl-tokens", /^(new=\$\(proconsul acl token clone (?:.*&&\n)+.*)/gm),
   run: lineOf("deploying", /^ExecStart=\S+ (run .*?) -- /gm),
   wait: lineOf("deploying", /^systemctl restart web && proconsul (services wait .*-stable.*)/gm),
   drain: lineOf("deploying", /^proconsul (services drain .*?) && systemctl restart/gm),
@@ -204,8 +203,7 @@ export class Site {
   async #rotate(service: string): Promise<void> {
     const old = readFileSync(this.#tokenFile(service), "utf8").trim();
     const { AccessorID } = (await this.#asked.api("GET", "acl/token/self", old)).json;
-    const lines = [MANUAL.clone, MANUAL.delete];
-    await this.#manage(service, lines.join("\n").replaceAll("ACCESSOR", AccessorID));
+    await this.#manage(service, MANUAL.rotate.replaceAll("ACCESSOR", AccessorID));
     await eventually(
       "the old token is gone",
       async () => (await this.#asked.api("GET", "acl/token/self", old)).status === 403,
