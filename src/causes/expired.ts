@@ -1,12 +1,16 @@
 // A service whose last instance has failed and then expired is in no list. Without alerts, only the journal knows it.
-import { hasHeartbeats } from "../types/heartbeat-check.ts";
+import { ENDED_CHECK, hasHeartbeats } from "../types/heartbeat-check.ts";
 import { isMaintenanceId } from "../types/maintenance.ts";
 import { type ChangesRow, timeOf } from "./changes.ts";
 
 /** Nothing dismisses such a report, so it must end by itself. */
 const TOLD_MS = 3_600_000;
-/** `DeregisterCriticalServiceAfter` waits for at least a minute. An earlier removal was somebody's wish. */
-export const FAILED_MS = 50_000;
+/** `DeregisterCriticalServiceAfter` waits for at least a minute. */
+const FAILED_MS = 50_000;
+
+/** Whether a critical check that was removed shows a failure. An early removal is somebody's wish, except after a crash. */
+export const hadFailed = ({ Name }: { Name?: string }, criticalMs: number): boolean =>
+  criticalMs >= FAILED_MS || Name === ENDED_CHECK;
 
 /** A service, and the last output of its last instance. */
 export interface ExpiredService {
@@ -28,7 +32,7 @@ export function expiredServices(rows: readonly ChangesRow[], nowMs: number): Exp
   const hasExpired = (row: ChangesRow): boolean =>
     row.Before?.Status === "critical" &&
     !heldAt.has(row.Index) &&
-    timeOf(row) - (changedAt.get(row.Key) ?? 0) >= FAILED_MS &&
+    hadFailed(row.Before, timeOf(row) - (changedAt.get(row.Key) ?? 0)) &&
     nowMs - timeOf(row) < TOLD_MS;
   return [...latest]
     .filter(([, row]) => hasExpired(row))

@@ -9,3 +9,9 @@ export const markIn = (notes = ""): string | undefined =>
 
 /** True for the output of a check whose heartbeats have stopped. */
 export const hasLapsed = (output: string): boolean => output.startsWith("TTL expired");
+
+/** True for the output of a check that has had no heartbeat since its agent restarted. */
+export const isSilentSinceRestart = (output: string): boolean => output === "" || output === "TTL expired";
+
+/** The name of a check whose program has ended under `run`. Unlike its output, that survives a restart of the agent. */
+export const ENDED_CHECK = "The program has ended";

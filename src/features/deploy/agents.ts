@@ -5,13 +5,13 @@ import { addressOf } from "../../client/registration/place.ts";
 import { HEDGE_MS } from "../../client/retries-and-timeouts.ts";
 import { segment } from "../../client/transport.ts";
 import type { AgentServiceHealth } from "../../client/types.ts";
-import { hasLapsed } from "../../types/heartbeat-check.ts";
+import { hasLapsed, isSilentSinceRestart, markIn } from "../../types/heartbeat-check.ts";
 import { AGENT_HEADER } from "../../types/instance-headers.ts";
-import { limited, markOf, mayPass, type Means } from "./catalog.ts";
+import { limited, mayPass, type Means } from "./catalog.ts";
 
 /** Twelve connections miss a balancer that picks among two agents at random once in 2,000 times. */
-const LANES = 3;
-const TRIES_PER_LANE = 4;
+const LANES = 4;
+const TRIES_PER_LANE = 3;
 /** An old copy is removed with the next heartbeat. */
 const MOVE_TRIES = 3;
 
@@ -81,7 +81,9 @@ export async function onlyCopyOf(means: Means, id: string, outer: AbortSignal): 
 
 /** An agent that restarts brings back a copy that has moved meanwhile. */
 const isAbandoned = (copy: LocalCopy): boolean =>
-  markOf(copy) !== undefined && (copy.Checks ?? []).some(({ Output }) => hasLapsed(Output));
+  (copy.Checks ?? []).some(
+    ({ Notes, Output }) => markIn(Notes) !== undefined && (hasLapsed(Output) || isSilentSinceRestart(Output)),
+  );
 
 /** Reads the headers of an agent's reply about a service's health. @throws ClientError */
 export async function healthHeaders(
@@ -101,9 +103,17 @@ export async function healthHeaders(
   return response.headers;
 }
 
-/** Tries each address a few times, for a second at most. @throws CliError if one has led to different agents */
-export async function requireFixedAgents({ io, agents }: Means, by: "id" | "name", subject: string): Promise<void> {
-  const seen = new Map(agents.map((agent) => [agent, new Set<string>()]));
+/**
+ * Tries each address a few times. Returns false if no agent has answered them all within `limitMs`.
+ * @throws CliError if an address has led to different agents
+ */
+export async function requireFixedAgents(
+  means: Means,
+  by: "id" | "name",
+  subject: string,
+  limitMs: number,
+): Promise<boolean> {
+  const seen = new Map(means.agents.map((agent) => [agent, new Set<string>()]));
   const sample = async (agent: CommandClient, signal: AbortSignal): Promise<boolean> => {
     // A balancer picks an agent for each connection.
     const which = (await healthHeaders(agent, by, subject, signal, true)).get(AGENT_HEADER);
@@ -113,14 +123,15 @@ export async function requireFixedAgents({ io, agents }: Means, by: "id" | "name
     for (let tries = 0; tries < TRIES_PER_LANE && (await sample(agent, signal)); tries++);
   };
   const tryOut = async (agent: CommandClient, signal: AbortSignal): Promise<void> => {
-    if (await sample(agent, signal)) await Promise.allSettled(Array.from({ length: LANES }, () => lane(agent, signal)));
+    if (await sample(agent, signal)) await Promise.all(Array.from({ length: LANES }, () => lane(agent, signal)));
   };
   // An agent that fails or is silent is the business of the requests that follow.
-  await limited(io, HEDGE_MS, null, (signal) => Promise.allSettled(agents.map((each) => tryOut(each, signal)))).catch(
-    () => {},
+  const isTried = await limited(means.io, limitMs, null, (signal) => askAll(means, signal, tryOut)).then(
+    () => true,
+    () => false,
   );
-  const changing = agents.find((agent) => seen.get(agent)!.size > 1);
-  if (changing === undefined) return;
+  const changing = means.agents.find((agent) => seen.get(agent)!.size > 1);
+  if (changing === undefined) return isTried;
   throw new CliError(
     `${new URL(changing.transport.identity({}).base).host} leads to different agents, as a load balancer does, ` +
       "but an instance lives at one. List the agents' own addresses in -http-addr, with commas between them",

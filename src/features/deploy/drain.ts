@@ -50,7 +50,7 @@ time, and 1 for an error.`,
     const graceMs = msOf(flags, "grace");
     const timeoutMs = msOf(flags, "timeout", 1) ?? TIMEOUT_MS;
     const all = await meansOf(call);
-    await requireFixedAgents(all, "id", id);
+    await requireFixedAgents(all, "id", id, ANSWER_MS);
     const { at, ...found } = await instanceAt(all, id);
     // Only the instance's own agent can change it, while any of them can read the catalog.
     const means = { ...all, client: { ...all.client, agent: at.agent } };

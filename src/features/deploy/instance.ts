@@ -4,10 +4,11 @@ import type { CommandClient } from "../../client/command-client.ts";
 import { atAgent, type AgentTarget } from "../../client/registration/at-agent.ts";
 import { MovingTarget } from "../../client/registration/moving.ts";
 import { addressOf, idWith, type RegisteredService, type RegistrationTarget } from "../../client/registration/place.ts";
-import { HEDGE_MS } from "../../client/retries-and-timeouts.ts";
+import { ANSWER_MS, HEDGE_MS } from "../../client/retries-and-timeouts.ts";
 import type { ClientError } from "../../client/transport.ts";
 import type { AgentServiceHealth, ServiceEntry } from "../../client/types.ts";
 import { errorMeans } from "../../types/error-phrases.ts";
+import { ENDED_CHECK, isSilentSinceRestart, markIn } from "../../types/heartbeat-check.ts";
 import { askAll, type LocalCopy } from "./agents.ts";
 import { isDiscovered, isHealthy, limited, maintenanceOf, markOf, type Means, untilCatalog } from "./catalog.ts";
 import { durationText } from "./flags.ts";
@@ -16,11 +17,15 @@ import { withPresentToken } from "./present-token.ts";
 const FORGET_MIN_MS = 60_000;
 /** How long an instance in maintenance waits for its successor. */
 const KEPT_MS = 86_400_000;
-/** The name of the check whose program has ended. Unlike its output, that survives a restart of the agent. */
-const ENDED = "The program has ended";
+const TIDY_MS = 15_000;
 const STOPPED = "The program was stopped during maintenance. Its successor will stay in maintenance";
 
-const hasEnded = ({ Checks }: AgentServiceHealth): boolean => (Checks ?? []).some(({ Name }) => Name === ENDED);
+const hasEnded = ({ Checks }: AgentServiceHealth): boolean => (Checks ?? []).some(({ Name }) => Name === ENDED_CHECK);
+
+/** A server that returns brings back the copies that have moved meanwhile, with a maintenance that may have ended. */
+const isRevived = (copy: AgentServiceHealth): boolean =>
+  !hasEnded(copy) &&
+  (copy.Checks ?? []).some(({ Notes, Output }) => markIn(Notes) !== undefined && isSilentSinceRestart(Output));
 
 /** One agent, and the instance's registration there. */
 interface Home {
@@ -39,12 +44,14 @@ export class ProgramInstance {
   /** The agent that has taken the last report. */
   #home: Home | undefined;
   #hasOldCopies = false;
+  #tidyAt: number;
 
   constructor(means: Means, service: RegisteredService, ttlMs: number) {
     const { io, client, agents } = means;
     this.forgetMs = Math.max(FORGET_MIN_MS, 10 * ttlMs);
     this.#means = means;
     this.#service = service;
+    this.#tidyAt = io.now() + TIDY_MS;
     this.#mark = io.random(4).toHex();
     const times = { TTL: durationText(ttlMs), DeregisterCriticalServiceAfter: durationText(this.forgetMs) };
     const copyAt = ({ transport }: CommandClient): AgentTarget =>
@@ -85,9 +92,14 @@ export class ProgramInstance {
   /** Registers it if necessary, and gives its status. */
   async report({ status, output }: CheckOutcome, signal: AbortSignal): Promise<void> {
     await this.#target.report(status, output, signal);
+    const { io, agents } = this.#means;
+    if (agents.length > 1 && io.now() >= this.#tidyAt) {
+      this.#tidyAt = io.now() + TIDY_MS;
+      void limited(io, ANSWER_MS, null, (inner) => this.#removeLatePredecessors(inner)).catch(() => {});
+    }
     if (!this.#hasOldCopies) return;
     // Without a leader this cannot work yet, which must not delay the heartbeats.
-    await limited(this.#means.io, HEDGE_MS, signal, (inner) => this.#dropOldCopies(status, inner)).catch(() => {});
+    await limited(io, HEDGE_MS, signal, (inner) => this.#dropOldCopies(status, inner)).catch(() => {});
   }
 
   /**
@@ -157,14 +169,31 @@ export class ProgramInstance {
     await home.copy.report(status, output, signal);
     this.#home = home;
     this.#hasOldCopies ||= isMove;
-    await Promise.allSettled(replaced.map(({ at, Service }) => at.agent.deregisterService(Service.ID, { signal })));
+    await this.#remove(replaced, signal);
+  }
+
+  async #remove(copies: readonly LocalCopy[], signal: AbortSignal): Promise<void> {
+    await Promise.allSettled(copies.map(({ at, Service }) => at.agent.deregisterService(Service.ID, { signal })));
+  }
+
+  /** A predecessor's agent may have been down at the start. Its copy would pass an old maintenance to a successor. */
+  async #removeLatePredecessors(signal: AbortSignal): Promise<void> {
+    const here = (await this.#predecessors(signal)).filter(
+      ({ Service }) => addressOf(Service) === addressOf(this.#service),
+    );
+    await this.#remove(
+      here.filter((each) => hasEnded(each) || isRevived(each)),
+      signal,
+    );
   }
 
   /** Makes room for the first registration. A predecessor with this address at the same agent is simply overwritten. */
   async #succeed(home: Home, signal: AbortSignal): Promise<Inheritance> {
     const found = await this.#predecessors(signal);
     const here = found.filter(({ Service }) => addressOf(Service) === addressOf(this.#service));
-    const replaced = here.filter(({ at }) => at !== home.client);
+    const revived = this.#means.agents.length > 1 ? here.filter(isRevived) : [];
+    await this.#remove(revived, signal);
+    const replaced = here.filter((each) => each.at !== home.client && !revived.includes(each));
     // Without a given ID, an instance in maintenance waits for a program at its own address.
     const ended = found.find((each) => hasEnded(each) && (this.#service.ID || maintenanceOf(each) === undefined));
     if (here.length === 0) await ended?.at.agent.deregisterService(ended.Service.ID, { signal });
@@ -204,7 +233,10 @@ export class ProgramInstance {
     const { copy } = this.#home!;
     await copy.report("critical", output, signal);
     const forgetAfter = durationText(isInMaintenance ? KEPT_MS : this.forgetMs);
-    await copy.registerAgain("critical", output, signal, { Name: ENDED, DeregisterCriticalServiceAfter: forgetAfter });
+    await copy.registerAgain("critical", output, signal, {
+      Name: ENDED_CHECK,
+      DeregisterCriticalServiceAfter: forgetAfter,
+    });
   }
 
   /** After a move, the catalog would list it at a dead agent until that returns. */

@@ -4,7 +4,7 @@ import type { RegisteredService } from "../../client/registration/place.ts";
 import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "../../client/retries-and-timeouts.ts";
 import type { ClientError } from "../../client/transport.ts";
 import { errorMeans } from "../../types/error-phrases.ts";
-import { requireFixedAgents } from "./agents.ts";
+import { askAll, healthHeaders, requireFixedAgents } from "./agents.ts";
 import { limited, mayPass, type Means, PAUSE_MS } from "./catalog.ts";
 import { durationText } from "./flags.ts";
 import { ProgramInstance } from "./instance.ts";
@@ -16,6 +16,8 @@ const BEATS_PER_TTL = 3;
 const OCCUPIED_MS = 500;
 /** A program that cannot have its port has usually ended by then. */
 const SHARED_PORT_MS = 5000;
+/** How long the agents may be tried once the program runs. */
+const LATE_TRIAL_MS = 60_000;
 /** A check that fails for this long after the start is worth a line. */
 const QUIET_START_MS = 10_000;
 /** Agents hold back a new output while the status stays, so this one must remain true. */
@@ -43,6 +45,7 @@ export class Presence {
   /** Aborts when the status changes, to send a heartbeat at once. */
   #news = new AbortController();
   #isPortShared = false;
+  #areAgentsTried = false;
   #hasLeft = false;
   /** What was last said about the instance. */
   #told = "";
@@ -64,13 +67,21 @@ export class Presence {
   /** Registers the instance as critical, before the program starts. @throws if that can never work */
   async prepare(signal: AbortSignal): Promise<void> {
     const { probe, service, say } = this.#options;
-    await requireFixedAgents(this.#means, "name", service.Name);
+    const isHeard = await limited(this.#means.io, START_MS, signal, (outer) =>
+      askAll(this.#means, outer, (agent, inner) => healthHeaders(agent, "name", service.Name, inner)),
+    ).then(
+      () => true,
+      (error: unknown) => !signal.aborted && !mayPass(error),
+    );
+    if (isHeard) this.#areAgentsTried = await requireFixedAgents(this.#means, "name", service.Name, ANSWER_MS);
     this.#isPortShared = probe !== null && (await probe(OCCUPIED_MS, signal)).status !== "critical";
     // Registering now would take the instance from a predecessor, for a program that may fail to listen.
     if (this.#isPortShared)
       return say(
         `another program already answers the check, so this one must first run for ${durationText(SHARED_PORT_MS)}`,
       );
+    // An outage delays the program only once.
+    if (!isHeard) return;
     await this.#report(START_MS, signal).catch((error: ClientError) => {
       if (!signal.aborted && !mayPass(error) && error.status !== 409) throw error;
     });
@@ -143,7 +154,7 @@ export class Presence {
       let pauseMs = intervalMs;
       try {
         await this.#report(ANSWER_MS, signal);
-        if (this.#told === "outage") void this.#tellOfChangingAgents();
+        if (this.#told === "outage" || !this.#areAgentsTried) void this.#tellOfChangingAgents();
         if (status === "passing") await this.#tellHealthy(signal);
         else if (isAdvice) this.#tell("advice", `${this.id} is ${status}: ${output}`);
         else if (this.wasOffered || this.#told !== "" || sentAt - startMs >= QUIET_START_MS)
@@ -181,7 +192,10 @@ export class Presence {
   /** The program runs by now, so this can only warn. */
   async #tellOfChangingAgents(): Promise<void> {
     const { service, say } = this.#options;
-    await requireFixedAgents(this.#means, "name", service.Name).catch(({ message }: Error) => say(message));
+    this.#areAgentsTried = true;
+    await requireFixedAgents(this.#means, "name", service.Name, LATE_TRIAL_MS).catch(({ message }: Error) =>
+      say(message),
+    );
   }
 
   async #tellHealthy(outer: AbortSignal): Promise<void> {

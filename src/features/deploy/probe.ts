@@ -53,9 +53,14 @@ export function probeOf(io: CliIo, supervisor: Supervisor, target: ProbeTarget):
       return mayBeLocal && (await isShutOut(address, signal)) ? onlyLoopback(address, port) : outcome;
     }
     isTried &&= outcome.status !== "critical";
-    if (isTried || outcome.status === "critical") return outcome;
+    if (isTried) return outcome;
     offered ??= await limited(io, ASIDE_MS, signal, nodeAddress).catch(() => undefined);
     if (offered === undefined) return outcome;
+    if (outcome.status === "critical") {
+      const isOpen =
+        offered !== LOOPBACK && (await isOwnAddress(io, offered)) && (await knock(offered, signal)) === "open";
+      return isOpen && (await knock(LOOPBACK, signal)) === "closed" ? notOnLoopback(offered, port) : outcome;
+    }
     isTried = !(await isShutOut(offered, signal));
     return isTried ? outcome : onlyLoopback(offered, port);
   };
@@ -67,6 +72,12 @@ const onlyLoopback = (host: string, port: number): ProgramOutcome => ({
     `The program answers at ${placeOf(LOOPBACK, port)}, but refuses connections at ${placeOf(host, port)}, which ` +
     `callers get. Make it listen on ${host.includes(":") ? "::" : "0.0.0.0"}. If all callers are on this machine, ` +
     `add -address=${LOOPBACK}`,
+  isAdvice: true,
+});
+
+const notOnLoopback = (host: string, port: number): ProgramOutcome => ({
+  status: "critical",
+  output: `The program listens at ${placeOf(host, port)}, but is checked at ${LOOPBACK}. Add -address=${host}`,
   isAdvice: true,
 });
 

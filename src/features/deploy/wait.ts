@@ -6,6 +6,7 @@ import { printableLine } from "../../cli/escape-control-characters.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
 import { TimeoutError } from "../../client/clock.ts";
 import { addressOf } from "../../client/registration/place.ts";
+import { ANSWER_MS } from "../../client/retries-and-timeouts.ts";
 import type { ServiceEntry } from "../../client/types.ts";
 import { meansOf, onlyCopyOf, requireFixedAgents } from "./agents.ts";
 import {
@@ -94,7 +95,8 @@ with -id is in maintenance. It is 1 for an error.`,
     const timeoutMs = msOf(flags, "timeout", 1) ?? TIMEOUT_MS;
     const isJson = wantsJson(flags);
     const means = await meansOf(call);
-    if (id !== undefined && node === undefined) await requireFixedAgents(means, "id", id);
+    if (id !== undefined && node === undefined)
+      await requireFixedAgents(means, "id", id, Math.min(timeoutMs, ANSWER_MS));
     return waitAndReport(call, means, wanted, timeoutMs, isJson);
   },
 };

@@ -103,17 +103,27 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
 
   old.child.kill("SIGTERM");
   assert.equal(await old.code, 7, old.output());
-  dead.start();
-  await agents.until("it is ready", async () => (await fetch(`${dead.base}/v1/status/ready`).catch(() => null))?.ok);
   const next = run();
   await eventually(next.output, () => next.output().includes("as healthy, but in maintenance"));
   await succeeds("services drain -id=web-1 -end -timeout=3m");
+  next.child.kill("SIGTERM");
+  assert.equal(await next.code, 7, next.output());
+
+  // The dead server brings back its copy, with the maintenance that has ended meanwhile.
+  dead.start();
+  await eventually("the old copy is back", async () => {
+    const reply = await fetch(`${dead.base}/v1/agent/service/web-1?token=${ROOT}`).catch(() => null);
+    return reply?.ok && (await fetch(`${dead.base}/v1/status/ready`)).ok;
+  });
+  const last = run();
+  await eventually(last.output, () => last.output().includes("as healthy\n"));
+  await succeeds("services wait -id=web-1 -timeout=3m");
   await eventually("one copy is left", async () => (await copies())?.length === 1);
 
   // The instance has no time to move, and its server cannot tell the catalog.
   await (await home()).signal("SIGKILL");
-  next.child.kill("SIGTERM");
-  assert.equal(await next.code, 7, next.output());
-  assert.match(next.output(), /has left discovery/);
+  last.child.kill("SIGTERM");
+  assert.equal(await last.code, 7, last.output());
+  assert.match(last.output(), /has left discovery/);
   assert.deepEqual(await copies(), []);
 });

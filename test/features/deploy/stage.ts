@@ -68,7 +68,7 @@ export class Stage {
       if (this.isDown) throw new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });
       return this.agent.running.fetch(new Request(url, init));
     };
-    Object.defineProperty(io, "fetch", { value: fetch });
+    Object.defineProperty(io, "fetch", { value: fetch, configurable: true });
     prepare(io);
     this.#started.push(io);
     void runCli(io).then((code) => (io.code = code));

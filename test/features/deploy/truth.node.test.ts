@@ -70,7 +70,7 @@ test("the alert about a crash stays open after the last instance has expired", a
   assert.match((await status(stage)).out, /^1 open alert\n/);
 });
 
-test("a stop, a finished job and a crashed instance that somebody removes are no problem", async (t) => {
+test("a stop and a finished job are no problem, but a crash is, even if its record is removed early", async (t) => {
   const stage = await stageOf(t);
   await stage.put("agent/service/register", { Name: "db" });
   await stop(stage, await healthy(stage, "-port=80"));
@@ -81,7 +81,7 @@ test("a stop, a finished job and a crashed instance that somebody removes are no
   assert.deepEqual([await stage.ids(""), (await status(stage)).code], [[], 0]);
   await crash(stage, await healthy(stage, "-port=80"));
   await stage.put("agent/service/deregister/web");
-  assert.equal((await status(stage)).code, 0);
+  assert.match((await status(stage)).out, /web has no instance left/);
 });
 
 for (const id of ["-id=web-1", "-tag=a"])
@@ -148,6 +148,14 @@ for (const flags of ["-check=/health", "-tag=tcp", `-address=${NODE}`])
     await stage.until(async () => (await stage.ids()).length);
   });
 
+test("a program that listens only at the node's address is told to give that", async (t) => {
+  const stage = await stageOf(t, ON_NODE);
+  const run = stage.start("run -name=web -port=80 app", onLoopback(NODE));
+  await stage.advance(500);
+  Object.assign(run, { health: 200, refuses: (host: string) => host !== NODE });
+  await stage.until(() => run.err.includes(`Add -address=${NODE}`));
+});
+
 test("NAT, a URL in -check and the advised -address leave such a program healthy", async (t) => {
   const stage = await stageOf(t, ON_NODE);
   await healthy(stage, "-port=80 -id=nat", onLoopback("10.0.0.1"));
@@ -200,6 +208,34 @@ test("a token that may read the service learns its DNS TTL", async (t) => {
   assert.equal(drain.err, "web-1 has left discovery. Waiting 10s, for the DNS TTL.\n");
   const stranger = await stage.agent.fetch("GET", "/v1/agent/health/service/name/web");
   assert.deepEqual([stranger.status, stranger.header("X-Proconsul-DNS-TTL")], [403, null]);
+});
+
+for (const [delayMs, isStarted] of [
+  [1500, false],
+  [3000, true],
+] as const)
+  test(`a balancer that takes ${delayMs} ms for a reply is ${isStarted ? "named in a warning" : "refused"}`, async (t) => {
+    const stage = await stageOf(t);
+    const run = stage.start("run -name=web app", (io) => {
+      const { fetch } = io;
+      let turn = 0;
+      const balanced = async (url: string, init: RequestInit): Promise<Response> => {
+        if (url.includes("reconnect")) await io.sleep(delayMs);
+        const reply = await fetch(url, init);
+        if (!url.includes("reconnect")) return reply;
+        const headers = { ...Object.fromEntries(reply.headers), "x-proconsul-agent": String(turn++ % 2) };
+        return new Response(reply.body, { status: reply.status, headers });
+      };
+      Object.defineProperty(io, "fetch", { value: balanced });
+    });
+    await stage.until(() => run.err.includes("leads to different agents"));
+    assert.equal(run.words !== null, isStarted);
+  });
+
+test("a silent agent delays the program by 2 s", async (t) => {
+  const stage = await stageOf(t);
+  const run = stage.start("run -name=web app", (io) => (io.isDead = true));
+  assert.equal(await stage.until(() => run.words), 2000);
 });
 
 test("a refusal is told although another agent of the list is silent", async (t) => {

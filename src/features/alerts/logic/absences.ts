@@ -1,6 +1,6 @@
 // Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
 // from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
-import { FAILED_MS } from "../../../causes/expired.ts";
+import { hadFailed } from "../../../causes/expired.ts";
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
 import { retiredBy } from "../../../state/before-format-4.ts";
 import type { Change } from "../../../state/change.ts";
@@ -196,8 +196,9 @@ function endsOf(state: StateStore, changes: readonly Change[], atMs: number): Ma
   for (const change of changes) {
     if (change.table !== "checks" || change.after !== null || change.before?.Status !== "critical") continue;
     const { ServiceName } = change.before;
+    const criticalMs = atMs - (state.statusTimes.get(change.before) ?? atMs);
     if (isMaintenance(change.before)) ends.set(fold(ServiceName), "maintenance");
-    else if (!ends.has(fold(ServiceName)) && atMs - (state.statusTimes.get(change.before) ?? atMs) >= FAILED_MS)
+    else if (!ends.has(fold(ServiceName)) && hadFailed(change.before, criticalMs))
       ends.set(fold(ServiceName), "failing");
   }
   return ends;
