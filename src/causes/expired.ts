@@ -8,7 +8,7 @@ const TOLD_MS = 3_600_000;
 /** `DeregisterCriticalServiceAfter` waits for at least a minute. */
 const FAILED_MS = 50_000;
 
-/** Whether a critical check that was removed shows a failure. An early removal is somebody's wish, except after a crash. */
+/** Whether a removed critical check shows a failure. An early removal is somebody's wish, except after a crash. */
 export const hadFailed = ({ Name }: { Name?: string }, criticalMs: number): boolean =>
   criticalMs >= FAILED_MS || Name === ENDED_CHECK;
 
