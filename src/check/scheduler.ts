@@ -27,9 +27,9 @@ const reapIntervalMs = 30_000;
 export type CheckInput =
   /**
    * Adds or replaces a check. `spec` must come from `boundedSpec`. `status` and `output` apply until the first result.
-   * Re-adding an unchanged check keeps its deadlines, except that `isNewTry` gives a critical one its time to recover
-   * again. `kept` restores the state after a sleep, and `isDue` makes the first run start at once. With `isElsewhere`,
-   * the check does not run here and gets its status from `told` inputs.
+   * Re-adding an unchanged check keeps its deadlines, except that `isNewTry` renews a TTL, and gives a critical check
+   * its time to recover again. `kept` restores the state after a sleep, and `isDue` makes the first run start at once.
+   * With `isElsewhere`, the check does not run here and gets its status from `told` inputs.
    */
   | {
       type: "add";
@@ -193,7 +193,7 @@ export class CheckScheduler {
     const { id, serviceId, spec, status, output, kept = null, isDue = false, isElsewhere = false } = input;
     const old = this.#entries.get(id);
     const same = old !== undefined && isSameSpec(old.spec, spec) ? old : null;
-    const running = input.isNewTry === true && status === "critical" ? null : same;
+    const running = input.isNewTry === true && (status === "critical" || spec.kind === "ttl") ? null : same;
     if (same === null) this.#remove(id, effects);
     else if (same.deadline !== null) this.#deadlines.cancel(same.deadline);
     const entry: Entry = {

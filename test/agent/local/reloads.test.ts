@@ -1,4 +1,4 @@
-// Reloads and repeated registrations of an unchanged check do not postpone its deadlines.
+// A reload does not postpone the deadlines of an unchanged check, and a repeated registration does.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { startTestAgent, type TestAgentOptions } from "../../support/agent.ts";
@@ -33,18 +33,18 @@ test("a TTL check in a file expires on time while the agent reloads every 2 s", 
   assert.match(Output, /^TTL expired.*fine/);
 });
 
-test("repeating a registration is no heartbeat, but another TTL starts anew", async (t) => {
-  const { agent, every2s, health } = await started(t, {});
-  const register = (TTL = "9s") =>
-    agent.fetch("PUT", "/v1/agent/service/register", { Name: "web", Check: { TTL, Status: "passing" } });
-  await register();
-  await every2s(8000, register);
-  await register("7s");
-  await every2s(6000, () => register("7s"));
-  assert.equal((await health()).Status, "passing");
-  await every2s(2000, () => register("7s"));
-  assert.equal((await health()).Status, "critical");
-});
+for (const path of ["service", "check"])
+  test(`registering a ${path} again renews its TTL, and a reload does not`, async (t) => {
+    const { agent, every2s, health } = await started(t, {});
+    const Check = { TTL: "9s", Status: "passing" };
+    const body = path === "service" ? { Name: "web", Check } : { Name: "beat", ServiceID: "web", ...Check };
+    await agent.fetch("PUT", "/v1/agent/service/register", { Name: "web" });
+    await every2s(30_000, () => agent.fetch("PUT", `/v1/agent/${path}/register`, body));
+    await every2s(8000);
+    assert.equal((await health()).Status, "passing");
+    await every2s(2000);
+    assert.equal((await health()).Status, "critical");
+  });
 
 test("reloads starve neither the runs of a check nor the removal of its service", async (t) => {
   const check = { http: "http://127.0.0.1:1/", interval: "10s", deregister_critical_service_after: "1m" };
