@@ -12,10 +12,11 @@ export const kvDelete: CliCommand = {
     $ proconsul kv delete app/name
 
 With -recurse, deletes all keys that begin with the prefix. An empty prefix
-deletes everything.
+or "/" needs -all, because an unset variable leaves one.
 
     $ proconsul kv delete -recurse app/`,
   flags: [
+    { name: "all", type: "bool", usage: "With -recurse: allow deleting every key." },
     { name: "cas", type: "bool", usage: "Delete only if the key's index is -modify-index." },
     { name: "modify-index", type: "uint", placeholder: "uint", usage: "Index for -cas, greater than 0." },
     { name: "recurse", type: "bool", usage: "Delete every key that begins with the prefix." },
@@ -27,7 +28,13 @@ deletes everything.
     const recurse = flags.bool("recurse");
     const key = keyOperand(call, recurse);
     const index = flags.uint("modify-index");
-    if (args.length === 0 || (key === "" && !recurse)) throw new CliError("Error! Missing KEY argument");
+    const all = flags.bool("all");
+    if (all && (!recurse || key !== "")) throw new CliError("Error! -all needs -recurse, and no prefix");
+    if ((args.length === 0 && !all) || (key === "" && !recurse)) throw new CliError("Error! Missing KEY argument");
+    if (key === "" && !all)
+      throw new CliError(
+        "Error! This prefix names every key, so nothing was deleted. Fill in its empty part, or add -all",
+      );
     if (recurse && cas) throw new CliError("Error! Cannot specify -cas with -recurse!");
     if (cas && index === 0) throw new CliError("Error! Must specify -modify-index with -cas!");
     if (!cas && index !== 0) throw new CliError("Error! Cannot specify -modify-index without -cas!");

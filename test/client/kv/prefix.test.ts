@@ -61,10 +61,10 @@ test("other slashes and single keys work, and so does the empty prefix", async (
   assert.deepEqual((await kv.keys("")).value, []);
 });
 
-test("so does every command, and `kv delete -recurse /` deletes everything, as in Consul", async () => {
+test("so does every command, and `kv delete` deletes everything only with -all", async () => {
   await using agent = await withTenants();
   const cli = (line: string) =>
-    run(line, ({ url, method, bytes }) =>
+    run(line.split(" "), ({ url, method, bytes }) =>
       agent.fetch(url.href, { method, body: method === "GET" ? undefined : (bytes as BodyInit) }),
     );
   for (const line of [
@@ -85,6 +85,11 @@ test("so does every command, and `kv delete -recurse /` deletes everything, as i
       assert.deepEqual([code, lines], [1, []], line);
       assert.match(err, /ends in "\/\/"/, line);
     }
-  assert.equal((await cli("kv delete -recurse /")).code, 0);
+  const before = (await agent.client.kv.keys("")).value;
+  for (const line of ["-recurse /", "-recurse ", "-recurse -all tenants/", "-all"]) {
+    const { code, err } = await cli(`kv delete ${line}`);
+    assert.deepEqual([code, /-all/.test(err), (await agent.client.kv.keys("")).value], [1, true, before], line);
+  }
+  assert.equal((await cli("kv delete -recurse -all /")).code, 0);
   assert.deepEqual((await agent.client.kv.keys("")).value, []);
 });

@@ -149,7 +149,7 @@ export const MANUAL_DAYS: readonly Day[] = [
       const keys = await type("proconsul kv export");
       assert.notDeepEqual(JSON.parse(keys), []);
       await type("proconsul snapshot save -format=consul -base=consul.snap back.snap");
-      await type("proconsul kv delete -recurse /; proconsul snapshot restore back.snap");
+      await type("proconsul kv delete -recurse -all; proconsul snapshot restore back.snap");
       assert.equal(await type("proconsul kv export"), keys);
       await next.kill();
     },

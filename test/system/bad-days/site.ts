@@ -8,11 +8,11 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
-import { forShell } from "../../../src/doctor/finding.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { Network } from "../clusters/network.ts";
 import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";
 import { Machine } from "../../features/setup/machines.ts";
+import { forShell } from "../../../src/util/shell-word.ts";
 import { Receiver } from "./receiver.ts";
 
 const PORTS = { http: 8500, https: 8501, dns: 8600, server: 8300, "serf-lan": 8301, "serf-wan": 8302 };
