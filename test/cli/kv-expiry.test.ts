@@ -98,6 +98,8 @@ test("`kv import` brings back no expired key, and makes none permanent", async (
   };
   const expired = await run(["kv", "import", data("2001-01-01T00:00:00Z")], answer);
   assert.deepEqual([expired.code, expired.out, expired.err], [0, "Imported: b\n", "Left out 1 expired key.\n"]);
+  for (const time of ["2001-01-01 00:00:00+01:00", "2001-01-01t00:00:00.5z"])
+    assert.equal((await run(["kv", "import", data(time)], answer)).err, "Left out 1 expired key.\n");
   const atConsul = await run(["kv", "import", data(new Date(Date.now() + 1e7).toISOString())], answer);
   assert.deepEqual([atConsul.code, atConsul.out], [1, "Imported: b\n"]);
   assert.match(atConsul.err, /Only the permanent keys were imported/);

@@ -31,8 +31,8 @@ interface Entry extends NewKey {
 /** The fields that are read, and the indexes of the API's lists, which every store sets for itself. */
 const EXPECTED = /^(?:[kK]ey|[fF]lags|[vV]alue|ExpiresAt|(?:Create|Modify|Lock)Index)$/;
 
-/** `Date.parse` alone would guess at other text. */
-const RFC_3339 = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/;
+/** `Date.parse` alone would guess at other text. The RFC also allows a space for the "T", and lower case. */
+const RFC_3339 = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:\d\d)$/i;
 
 export const kvImport: CliCommand = {
   name: "kv import",
@@ -124,7 +124,11 @@ function parseExport(json: string, hint: string): Entry[] {
         `Error! ${JSON.stringify(key)} has the field ${JSON.stringify(ttlName)}, which an import does not obey. ` +
           'Nothing was imported. Give it a time in "ExpiresAt", or remove the entry and write it with "kv put -ttl".',
       );
-    const expiresAt = !ExpiresAt ? Infinity : RFC_3339.test(ExpiresAt) ? Date.parse(ExpiresAt) : NaN;
+    const expiresAt = !ExpiresAt
+      ? Infinity
+      : RFC_3339.test(ExpiresAt)
+        ? Date.parse(ExpiresAt.replace(" ", "T").toUpperCase())
+        : NaN;
     if (Number.isNaN(expiresAt))
       throw new CliError(`Cannot unmarshal data: ExpiresAt of entry ${at + 1} is not like "2030-01-31T12:00:00Z"`);
     const ignored = others.filter(([, content]) => content !== "").map(([name]) => name);
