@@ -17,9 +17,22 @@ const AMOUNT = /(?<![a-z])(?:max|min|ttl|limit|length|timeout|count|age|days|sec
 
 const inWords = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z])/g, "_");
 
+/** Here the word only describes something else. The nouns are listed, since `token-github` is a token. */
+const OTHER_THING = new RegExp(
+  "(?:token|cookie|password|credential|authorization)s?[-_. ]?(?:service|svc|server|banner|consent|notice|policy|" +
+    "reset|issuer|endpoint|domain|name|type|bucket|rotation)(?![a-z])|secrets?[-_. ]?(?:service|svc|name)(?![a-z])|" +
+    "tokeni[sz](?:er|ation)|passwordless|secretar(?:y|iat)|cookiecutter",
+  "gi",
+);
+
 /** True for a key, a field or a header whose name suggests a secret. */
-export const isSecretName = (name: string): boolean =>
-  (SECRET_WORD.test(name) || VARIABLE_KEY.test(name) || SECRET_WORD.test(inWords(name))) && !ABOUT_TOKENS.test(name);
+export function isSecretName(name: string): boolean {
+  if (VARIABLE_KEY.test(name)) return true;
+  const words = inWords(name);
+  if (!(SECRET_WORD.test(name) || SECRET_WORD.test(words)) || ABOUT_TOKENS.test(name)) return false;
+  const rest = words.replace(OTHER_THING, "_");
+  return rest === words || /key|code|hash|salt|seed/i.test(rest) || SECRET_WORD.test(rest);
+}
 
 /** A switch is no secret, and neither is an amount such as `max_tokens`. */
 const isNamedSecret = (name: string, value: string): boolean =>

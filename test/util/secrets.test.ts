@@ -17,6 +17,16 @@ test("a value is a secret by its name", () => {
   for (const name of ["bypass", "passing", "sort_key", "keys/a", "MaxTokenTTL"]) assert.ok(!isSecret(name, "x"), name);
 });
 
+test("a word that only describes something else makes no secret", () => {
+  const others = "config/token-service/port flags/cookie-banner TOKEN_SERVICE_URL cookieBannerText llm/tokenizer";
+  for (const name of `${others} mail/password-reset/subject oidc/token_endpoint`.split(" "))
+    assert.ok(!isSecret(name, "x"), name);
+  const secrets = "db/password/prod tokens/github api-keys/stripe secret_key_base GITHUB_TOKEN_2 token-github";
+  const inOthers = "token-service/password token-service/key password_reset_token passwordResetCode tokens/service";
+  for (const name of `${secrets} ${inOthers} secrets-prod/db TOKEN_SERVICE_KEY token-namespace`.split(" "))
+    assert.ok(isSecret(name, "x"), name);
+});
+
 test("an empty value, a switch and an amount are no secrets", () => {
   const values = { password: "", "flags/password-reset": "true\n", "llm/maxTokens": "4096", token_ttl: "15m" };
   for (const [name, value] of Object.entries(values)) assert.ok(!isSecret(name, value), name);
