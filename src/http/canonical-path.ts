@@ -2,6 +2,7 @@
 // parser (https://url.spec.whatwg.org/#path-state). This file applies the same rewrite, so routing, permissions and
 // keys see the same path on every runtime. Redirects and refusals match Go's mux.
 import { OperationalError } from "../types/error.ts";
+import { firstUnprintable } from "../util/unprintable.ts";
 import { QueryString } from "./query-string.ts";
 import type { HttpRequest } from "./request.ts";
 
@@ -11,8 +12,6 @@ const DOTS = /^(?:\.|%2e)$/i;
 const DOUBLE_DOTS = /^(?:\.|%2e){2}$/i;
 // oxlint-disable-next-line no-control-regex -- matching control characters is the purpose
 const CONTROL = /[\u0000-\u001f\u007f]/;
-/** The characters that Go's unicode.IsPrint rejects, plus the ASCII space, which the caller removes first. */
-const UNPRINTABLE = /[\p{C}\p{Z}]/u;
 
 /**
  * Returns the target with a canonical path. The query is unchanged.
@@ -68,7 +67,7 @@ function checkCharacters(path: string, anyCharacter: boolean): void {
   } catch {
     throw invalid(`it has a percent-encoding that is not UTF-8: ${path}`);
   }
-  if (CONTROL.test(decoded) || (!anyCharacter && UNPRINTABLE.test(decoded.replaceAll(" ", ""))))
+  if (CONTROL.test(decoded) || (!anyCharacter && firstUnprintable(decoded) >= 0))
     throw invalid("it has a character that cannot be printed");
 }
 

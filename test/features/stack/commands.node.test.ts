@@ -282,3 +282,26 @@ test("a TTL on a stack's key is a change by hand, and the expiring keys of other
   assert.match(await type("apply -yes ./infra", 1), /key "app\/login" is not a setting: it has a TTL/);
   assert.deepEqual(await expiring(), ["app/login"]);
 });
+
+test("a name that no URL can hold is refused with its file, and left out of a dump", async (t) => {
+  const { type, write, state } = await site(t, {});
+  for (const odd of ["a\r", "a\u00a0b", "a\u200b"])
+    for (const [file, content] of Object.entries({
+      "services/node.json": { Node: odd, Address: "10.0.0.1" },
+      "services/instance.json": { Node: "n", Address: "10.0.0.1", Service: { Service: odd } },
+      "services/url.json": { Name: odd, URL: "https://example.invalid/" },
+      "config/entry.json": { Kind: "service-defaults", Name: odd },
+    })) {
+      write({ [file]: JSON.stringify(content) });
+      const said = await type("plan ./infra", 1);
+      assert.ok(said.includes(file) && said.includes("has the character U+"), said);
+      write({ [file]: null });
+    }
+
+  write({ "keys.json": JSON.stringify({ key: { "a\r": { value: "1" }, "b\u00a0/c": { value: "2" } } }) });
+  assert.match(await type("apply ./infra -yes"), /Applied 2 changes/);
+  assert.match(await type("plan ./infra"), /No changes/);
+  const body = JSON.stringify({ Node: "rds\r", Address: "10.0.0.1" });
+  await state.agent.fetch("http://agent/v1/catalog/register?token=root", { method: "PUT", body });
+  assert.match(await type("dump ./copy"), /Left out node rds\S+: .*U\+000D/);
+});

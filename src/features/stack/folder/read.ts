@@ -1,8 +1,10 @@
 // Reads a folder as one list of wanted records, with all that is wrong with it.
 import { quote } from "../../../util/quote.ts";
+import { pathFault } from "../kinds/kind.ts";
 import type { Variables } from "../secrets.ts";
 import {
   idOf,
+  type RecordBody,
   type RecordKindName,
   KINDS,
   type FilePlace,
@@ -221,12 +223,21 @@ function wanted(drafts: Draft[], { variables, allowsUnset }: FolderOptions, prob
   drafts.sort((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1));
   return drafts.map((draft) => {
     const { record, sources, unset } = resolved(draft, variables);
+    const fault = namesInUrls(draft).map(pathFault).find(Boolean);
+    if (fault !== undefined) problems.add(draft.place, `${fault}: change the name`);
     for (const { variable, place } of allowsUnset ? [] : unset)
       if (variable !== "") problems.add(place, `the environment variable ${variable} is not set, or is empty`);
     for (const { variable, place } of IN_CATALOG.has(draft.kind) ? sources : [])
       problems.warn(place, `the value of ${variable} will be readable in the catalog, and perhaps in a check's output`);
     return problems.outside.has(draft.place.path) ? { ...record, isOutside: true } : record;
   });
+}
+
+/** The names by which a plan asks about a record. */
+function namesInUrls({ kind, name, body }: Draft): string[] {
+  if (kind === "node" || kind === "config" || kind === "policy") return [name];
+  if (kind === "service") return [String(body["Node"]), String((body["Service"] as RecordBody)["Service"])];
+  return kind === "url" ? [String(body["Name"])] : [];
 }
 
 /** The names that `-env` may have, sorted. */

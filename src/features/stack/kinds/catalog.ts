@@ -4,7 +4,7 @@ import { URL_NODE } from "../../../types/url-node.ts";
 import { quote } from "../../../util/quote.ts";
 import { listIn, pruned, unindexed, without } from "../bodies.ts";
 import type { RecordBody } from "../types.ts";
-import { hidden, type KindApi, mapReads, type WantedNames, type Present, readWhole } from "./kind.ts";
+import { hidden, type KindApi, mapReads, pathFault, type WantedNames, type Present, readWhole } from "./kind.ts";
 
 const AGENT_CHECK = "serfHealth";
 /** consul-esm adds it to the nodes that it pings. */
@@ -27,6 +27,8 @@ function serviceOf(stored: RecordBody): RecordBody {
 
 /** The node's record, and those of its services. */
 async function readNode(api: Transport, name: string): Promise<Present[]> {
+  const fault = pathFault(name);
+  if (fault !== undefined) return [{ kind: "node", name, body: {}, stored: {}, objection: fault }];
   const rights = `node ${quote(name)} read, or read on one of its services`;
   const { value, filteredByAcls } = await api.read<RecordBody | null>(`catalog/node/${segment(name)}`);
   if (filteredByAcls) throw hidden(rights);

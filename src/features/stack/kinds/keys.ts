@@ -5,6 +5,7 @@ import { semaphoreFlags } from "../../../client/locks/semaphore.ts";
 import { ClientError, segments, type Transport } from "../../../client/transport.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import { quote } from "../../../util/quote.ts";
+import { firstUnprintable } from "../../../util/unprintable.ts";
 import { RESERVED_PREFIX } from "../types.ts";
 import { hidden, type KindApi, mapReads, type Present, readWhole } from "./kind.ts";
 
@@ -13,8 +14,12 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "copied to the body, and raised as
 /** With more top folders than this, all keys are read at once. */
 const PREFIXES_MAX = 200;
 
-/** A key's top folder, or the key itself. */
-const prefixOf = (key: string): string => /^[^/]*\/?/.exec(key)![0];
+/** A key's top folder, or the key itself, as far as a URL can hold it. */
+function prefixOf(key: string): string {
+  const top = /^[^/]*\/?/.exec(key)![0];
+  const end = firstUnprintable(top);
+  return end < 0 ? top : top.slice(0, end);
+}
 
 /** Keys of others may be hidden here. rights.ts asks about each of ours that is missing. */
 async function readBelow(api: Transport, prefix: string): Promise<WireKeyValue[]> {

@@ -4,6 +4,8 @@ import { CliError } from "../../../cli/cli-error.ts";
 import { ClientError, type Query, type Transport } from "../../../client/transport.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
 import type { Uint64 } from "../../../types/records.ts";
+import { quote } from "../../../util/quote.ts";
+import { firstUnprintable } from "../../../util/unprintable.ts";
 import type { RecordBody, Named } from "../types.ts";
 
 /** How many reads are under way at a time. */
@@ -50,6 +52,15 @@ export type KindApi = {
       write(api: Transport, step: RecordWrite, present: Present | undefined): Promise<boolean>;
     }
 );
+
+/** Why a name cannot be asked for, or undefined. A write can bring such a name in its body. */
+export function pathFault(name: string): string | undefined {
+  if (/^\.\.?$/.test(name)) return `${quote(name)} cannot be part of a URL`;
+  const at = firstUnprintable(name);
+  if (at < 0) return undefined;
+  const code = name.codePointAt(at)!.toString(16).toUpperCase().padStart(4, "0");
+  return `${quote(name)} has the character U+${code}, which an agent refuses in a URL`;
+}
 
 /** A token cannot see all that is needed. */
 export class Hidden extends CliError {}
