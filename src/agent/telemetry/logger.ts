@@ -1,6 +1,7 @@
 // The agent's log: one line per event, in the hclog format that Consul's tools expect. Events go to the platform and to
 // clients of `/v1/agent/monitor`.
 import type { LogEvent, LogLevel, Platform } from "../../platform.ts";
+import { escapeOf } from "../../util/json.ts";
 
 const LEVELS: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error"];
 const TAGS: Record<LogLevel, string> = {
@@ -22,14 +23,14 @@ export function formatText(event: LogEvent, wallMs: number): string {
     const fields = Object.entries(event.fields).map(([key, value]) => `${key}=${quoted(value)}`);
     if (fields.length > 0) line += `: ${fields.join(" ")}`;
   }
-  // Escape control characters, so that user input cannot inject log lines or terminal sequences.
-  return line.replaceAll(/[^\P{Cc}\t]/gu, escaped);
+  // Escape control characters, so that user input cannot inject log lines or terminal sequences, or reorder a line.
+  return line.replaceAll(/[^\P{Cc}\t]|[\u2028-\u202e\u2066-\u2069]/gu, escaped);
 }
 
 function escaped(control: string): string {
   if (control === "\n") return String.raw`\n`;
   if (control === "\r") return String.raw`\r`;
-  return String.raw`\x` + control.charCodeAt(0).toString(16).padStart(2, "0");
+  return (control > "\xff" ? "\\u" : "\\x") + control.charCodeAt(0).toString(16).padStart(2, "0");
 }
 
 /** Formats an event as one line of JSON, with hclog's keys. */
@@ -40,7 +41,7 @@ export function formatJson(event: LogEvent, wallMs: number): string {
     "@module": event.module,
     "@timestamp": new Date(wallMs).toISOString(),
     ...event.fields,
-  });
+  }).replaceAll(/[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, escapeOf);
 }
 
 function quoted(value: unknown): string {
