@@ -3,6 +3,7 @@
 import type { CommandClient } from "../client/command-client.ts";
 import { ClientError } from "../client/transport.ts";
 import type { ReplicationLinkStatus } from "../client/types.ts";
+import { forShell } from "../util/shell-word.ts";
 import type { Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { printableLine } from "./escape-control-characters.ts";
@@ -60,19 +61,16 @@ function copiedLine({ ReplicationType, SourceDatacenter, Mode, ToPrefix = "" }: 
   ];
   if (ReplicationType === "config-entries") return line("Configuration entries");
   if (ReplicationType === "acl") return line("Policies, roles and global tokens");
-  return Mode === "one-way" ? line(`The keys under ${word(ToPrefix)}`) : [];
+  return Mode === "one-way" ? line(`The keys under ${forShell(printableLine(ToPrefix))}`) : [];
 }
 
 function sharedLines({ io }: Invocation, prefix: string, links: readonly ReplicationLinkStatus[]): string[] {
   const from = links.filter(({ Mode, Prefix }) => Mode === "two-way" && Prefix === prefix);
   return [
-    `The keys under ${word(prefix)} get their newer versions back from ${from.map((link) => link.SourceDatacenter).join(" and ")}.`,
+    `The keys under ${forShell(printableLine(prefix))} get their newer versions back from ${from.map((link) => link.SourceDatacenter).join(" and ")}.`,
     `  To restore them in all datacenters, run this afterwards: ${hint(io.env, undoCommand(prefix, "<index of the restore>")).trimStart()}`,
   ];
 }
 
-const undoCommand = (prefix: string, at: string): string => `proconsul undo -at=${at} -recurse kv ${word(prefix)}`;
-
-/** A prefix as one word of a shell. */
-const word = (text: string): string =>
-  /^[\w./-]+$/.test(text) ? text : `'${printableLine(text).replaceAll("'", String.raw`'\''`)}'`;
+const undoCommand = (prefix: string, at: string): string =>
+  `proconsul undo -at=${at} -recurse kv ${forShell(printableLine(prefix))}`;

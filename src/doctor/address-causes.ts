@@ -1,6 +1,7 @@
 // A lost or new address of the agent. Either explains why other agents are silent, so it takes the place of that cause.
+import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Facts, type LostAddress, Unknown } from "./facts.ts";
-import { type Finding, forShell, RESTART, some, writeSecret } from "./finding.ts";
+import { type Finding, RESTART, some, writeSecret } from "./finding.ts";
 import type { Cause } from "./first-causes.ts";
 
 const configDir = ({ ConfigDir }: AgentFacts): string => (ConfigDir ? forShell(ConfigDir) : "<config directory>");

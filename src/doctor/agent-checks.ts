@@ -1,12 +1,12 @@
 // The checks of the agent that was asked, and of its machine.
 import { describeExposure } from "../util/describe-exposure.ts";
+import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
 import {
   configFile,
   createToken,
   DAY_MS,
   type Finding,
-  forShell,
   RESTART,
   some,
   type CheckVerdict,

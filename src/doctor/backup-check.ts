@@ -1,7 +1,8 @@
 // The check of continuous backups.
 import { type BackupStatus, NO_KEY } from "../types/backup.ts";
+import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
-import { DAY_MS, type Finding, forShell, RESTART, some, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
+import { DAY_MS, type Finding, RESTART, some, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
 
 const PROOF_AGE_MS = 2 * DAY_MS;
 const KEYGEN = "(umask 077; set -C; proconsul keygen > backup.key)";

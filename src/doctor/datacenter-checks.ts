@@ -1,8 +1,9 @@
 // The checks of the datacenter. Any of its agents gives the same results.
 import type { FormatHoldUp } from "../types/format-hold-up.ts";
 import { means } from "../types/error-phrases.ts";
+import { forShell } from "../util/shell-word.ts";
 import { type Facts, type GroupFacts, type ServerClock, Unknown } from "./facts.ts";
-import { type Finding, forShell, RESTART, SET_CLOCK, some, type CheckVerdict } from "./finding.ts";
+import { type Finding, RESTART, SET_CLOCK, some, type CheckVerdict } from "./finding.ts";
 import { isExplainedBySpeed } from "./speed-check.ts";
 
 const SKEW_MS = 2000;

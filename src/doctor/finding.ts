@@ -1,4 +1,5 @@
 // What a check returns, and the words that the checks share.
+import { forShell } from "../util/shell-word.ts";
 import type { AgentFacts, Unknown } from "./facts.ts";
 
 /** `critical` does harm now, or lets anybody do harm. `warning` will, or will after one more failure. */
@@ -29,10 +30,6 @@ export const SET_CLOCK = "timedatectl set-ntp true";
 export const WRANGLER_ENV =
   "If this Worker is an environment such as staging, add --env <name> to each Wrangler command.";
 const NAMES_MAX = 5;
-
-/** Names and paths come from the agent, and end up in commands that people paste. */
-export const forShell = (word: string): string =>
-  /^[\w./:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 /** The first few names. */
 export const some = (names: readonly string[]): string =>

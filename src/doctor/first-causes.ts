@@ -1,8 +1,9 @@
 // Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
 import { describeEmptied, type EmptiedVoters, endsQuorum } from "../types/emptied-voters.ts";
 import type { Meaning } from "../types/error-phrases.ts";
+import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
-import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
+import { configFile, createToken, type Finding, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
 import { ownLostLog } from "./lost-log.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
 import { isSlowToAnswer } from "./speed-check.ts";

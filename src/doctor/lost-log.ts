@@ -1,8 +1,9 @@
 // A voter that has lost its Raft log, or the end of it. It can tell the first itself, but only the leader the second.
 import { LOST_ENTRIES } from "../types/health-reasons.ts";
 import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
+import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
-import { type Finding, forShell, RESTART, type CheckVerdict } from "./finding.ts";
+import { type Finding, RESTART, type CheckVerdict } from "./finding.ts";
 
 const REMEDY = "Let it join as a new server. It then copies the data from the leader of the others.";
 const IF_SET = ", if its settings or flags have one";

@@ -1,7 +1,8 @@
 // The check of config entries and proxies that sidecars do not obey as written.
 import type { XdsUnobeyed } from "../types/xds.ts";
+import { forShell } from "../util/shell-word.ts";
 import { type Facts, Unknown } from "./facts.ts";
-import { type Finding, forShell, type CheckVerdict } from "./finding.ts";
+import { type Finding, type CheckVerdict } from "./finding.ts";
 
 const FINDINGS_MAX = 10;
 

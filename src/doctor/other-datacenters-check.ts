@@ -1,7 +1,8 @@
 // The check of the links to other datacenters.
 import type { BrokenLink } from "../types/broken-link.ts";
+import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Facts, type LostDatacenter, Unknown } from "./facts.ts";
-import { configFile, type Finding, forShell, type CheckVerdict } from "./finding.ts";
+import { configFile, type Finding, type CheckVerdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 import { isTokenRefused, linkProblem, linkRemedy } from "./link-words.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";

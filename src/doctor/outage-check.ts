@@ -1,6 +1,7 @@
 // The check for open alerts about an outage. The datacenter itself may be sound, but then all is not well.
+import { forShell } from "../util/shell-word.ts";
 import { type Facts, Unknown } from "./facts.ts";
-import { type Finding, forShell, some, type CheckVerdict } from "./finding.ts";
+import { type Finding, some, type CheckVerdict } from "./finding.ts";
 
 const FINDINGS_MAX = 10;
 const LIST = "proconsul alerts list";

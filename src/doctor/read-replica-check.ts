@@ -1,6 +1,7 @@
 // The check of read replicas. They have no vote, so the checks of the group do not miss them.
+import { forShell } from "../util/shell-word.ts";
 import { type Facts, Unknown } from "./facts.ts";
-import { forShell, RESTART, some, type CheckVerdict } from "./finding.ts";
+import { RESTART, some, type CheckVerdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 
 /** Null unless one has failed. To an agent that is cut off, all seem so. */

@@ -1,6 +1,7 @@
 // An agent that runs under another datacenter's name than the one that `init` gave it.
+import { forShell } from "../util/shell-word.ts";
 import type { AgentFacts } from "./facts.ts";
-import { type Finding, forShell, RESTART } from "./finding.ts";
+import { type Finding, RESTART } from "./finding.ts";
 
 /** Null if the name is unchanged, or if a token for the new one shows that the change was meant. */
 export function renamedDatacenter({ Node, Datacenter, SetUpFor, Server, Tokens }: AgentFacts): Finding | null {

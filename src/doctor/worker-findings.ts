@@ -1,7 +1,8 @@
 // The findings on an invited Worker.
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
+import { forShell } from "../util/shell-word.ts";
 import { Unknown, type WorkerFacts } from "./facts.ts";
-import { type Finding, forShell, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
+import { type Finding, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
 
 /** For one that refuses this cluster's key. */
 export const uninvitedWorker = (name: string, address: string): Finding => ({

@@ -7,7 +7,7 @@ import { ANSWER_MS } from "../../client/retries-and-timeouts.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { meansOf, onlyCopyOf, requireFixedAgents } from "./agents.ts";
 import { limited, maintenanceOf, type Means } from "./catalog.ts";
-import { durationFlag, durationText, graceFlag, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
+import { durationFlag, durationText, endDrainCommand, graceFlag, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
 import { graceOf } from "./grace.ts";
 import { clearIntents, type DrainRequest, takeOut } from "./take-out.ts";
 import { TIMEOUT_MS, waitAndReport, warnOfReasons } from "./wait.ts";
@@ -102,7 +102,7 @@ async function drainAndReport(
     call.warn(`${id} has left discovery. Waiting ${durationText(grace.ms)}, ${grace.reason}.`);
     await call.io.sleep(grace.ms, signal);
     if (signal.aborted) throw new CliError(`Interrupted. ${id} stays in maintenance, but callers may still use it`);
-    if (!isJson) call.printRow(`Drained ${id}. Bring it back with: proconsul services drain -end -id=${id}`);
+    if (!isJson) call.printRow(`Drained ${id}. Bring it back with: ${endDrainCommand(id)}`);
   } else
     warnOfReasons(call, `${id} is the last healthy instance of ${service}. Start another one, or add -force.`, reasons);
   const Drained = reasons === null;

@@ -2,6 +2,7 @@
 import { UsageError } from "../../cli/command.ts";
 import type { FlagSpec, FlagValues } from "../../config/flag-parser.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
+import { forShell } from "../../util/shell-word.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -42,3 +43,6 @@ export function requireOwnDatacenter(flags: FlagValues): void {
   if (flags.string("datacenter") !== "")
     throw new UsageError("The instance is in its agent's datacenter. Leave out -datacenter, or ask another agent");
 }
+
+/** The command that brings a drained instance back, for people to paste. */
+export const endDrainCommand = (id: string): string => `proconsul services drain -end -id=${forShell(id)}`;

@@ -6,7 +6,7 @@ import type { ClientError } from "../../client/transport.ts";
 import { errorMeans } from "../../types/error-phrases.ts";
 import { askAll, healthHeaders, requireFixedAgents } from "./agents.ts";
 import { limited, mayPass, type Means, PAUSE_MS } from "./catalog.ts";
-import { durationText } from "./flags.ts";
+import { durationText, endDrainCommand } from "./flags.ts";
 import { ProgramInstance } from "./instance.ts";
 import type { ProgramOutcome, ProgramProbe } from "./probe.ts";
 
@@ -204,7 +204,7 @@ export class Presence {
     const isHeld = await limited(this.#means.io, RENEW_RETRY_MS, outer, (signal) =>
       this.#instance.isInMaintenance(signal),
     ).catch(() => false);
-    const hint = isHeld ? `, but in maintenance. End that with: proconsul services drain -end -id=${id}` : "";
+    const hint = isHeld ? `, but in maintenance. End that with: ${endDrainCommand(id)}` : "";
     this.#tell("passing", `${id} is registered as healthy${hint}`);
   }
 

@@ -7,7 +7,7 @@ import { TimeoutError } from "../../client/clock.ts";
 import type { ServiceEntry } from "../../client/types.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { faultsOf, isDiscovered, isHealthy, limited, type Means, nameOf, untilCatalog } from "./catalog.ts";
-import { durationText } from "./flags.ts";
+import { durationText, endDrainCommand } from "./flags.ts";
 
 type Check = ServiceEntry["Checks"][number];
 
@@ -106,7 +106,7 @@ async function round(
   } catch (error) {
     const isUndone =
       !mustUndo || (await tried(means, (signal) => client.agent.serviceMaintenance(id, false, undefined, { signal })));
-    const rest = isUndone ? "" : `\nIt may be in maintenance. End that with: proconsul services drain -end -id=${id}`;
+    const rest = isUndone ? "" : `\nIt may be in maintenance. End that with: ${endDrainCommand(id)}`;
     throw new CliError(`${id} was not drained: ${failureText(error, outer)}${rest}`, { cause: error });
   } finally {
     await tried(means, (signal) =>

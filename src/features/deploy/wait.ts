@@ -20,7 +20,7 @@ import {
   nameOf,
   PAUSE_MS,
 } from "./catalog.ts";
-import { durationFlag, durationText, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
+import { durationFlag, durationText, endDrainCommand, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
 
 /** The default of -timeout. */
 export const TIMEOUT_MS = 60_000;
@@ -265,7 +265,7 @@ async function atAgent(
   if ((name ?? Service) !== Service) return { healthy: [], reasons: [`it is an instance of ${Service}`] };
   const checks = local.Checks ?? [];
   if (maintenanceOf(local) !== undefined) {
-    const remedy = `end it with: proconsul services drain -end -id=${id}`;
+    const remedy = `end it with: ${endDrainCommand(id)}`;
     return { healthy: [], reasons: [faultsOf(checks), remedy], isHeld: true };
   }
   if (aggregateStatus(checks) !== "passing") return { healthy: [], reasons: [faultsOf(checks)] };

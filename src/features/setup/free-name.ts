@@ -1,7 +1,6 @@
 // Decides whether a new machine may have a name that is known already. A restore brings back nodes whose machines are
 // gone, and no command of the pool could remove those.
 import type { Agent } from "../../agent/agent.ts";
-import { forShell } from "../../doctor/finding.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import { SERF_HEALTH } from "../../server/leader/member-to-catalog.ts";
 import { holdsName, type InvitedMachine, NAME_HELD_MS } from "../../state/commands/invitation.ts";
@@ -9,6 +8,7 @@ import { fold } from "../../state/row-key.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Invitation } from "../../types/invitation.ts";
 import { quote } from "../../util/quote.ts";
+import { forShell } from "../../util/shell-word.ts";
 
 const CALL_MS = 3000;
 

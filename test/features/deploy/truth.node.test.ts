@@ -238,6 +238,15 @@ test("a silent agent delays the program by 2 s", async (t) => {
   assert.equal(await stage.until(() => run.words), 2000);
 });
 
+test("a drain quotes the ID in the command that it advises, and lets no name reorder the line", async (t) => {
+  const stage = await stageOf(t);
+  await stage.register("web;'1");
+  const drain = await stage.run("services drain -id=web;'1 -force");
+  assert.ok(drain.out.endsWith(`-end -id='web;'\\''1'\n`), drain.out);
+  await stage.put("agent/service/register", { Name: "a\u202eb" });
+  assert.match((await stage.run("catalog services")).out, /^a\\u202eb$/m);
+});
+
 test("a refusal is told although another agent of the list is silent", async (t) => {
   const stage = await stageOf(t, WITH_ACLS);
   await stage.register("web-1");

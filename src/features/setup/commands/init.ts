@@ -3,7 +3,6 @@ import { CliError, type CliCommand, type Invocation, UsageError } from "../../..
 import type { Installer } from "../../../cli/io.ts";
 import { findingTemplate } from "../../../config/address-template/find-address.ts";
 import { privateIpv4 } from "../../../config/address-template/network-interface.ts";
-import { forShell } from "../../../doctor/finding.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
 import { agentFlagSpecs, parseAgentFlags, portFlags } from "../../../config/agent-flags.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
@@ -15,6 +14,7 @@ import type { MachineSettings } from "../init/write-init-hcl.ts";
 import { isPasteOver, parseInvitation } from "../invitation-text.ts";
 import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../secrets/variables.ts";
 import { hasWindowsShell, hint } from "../../../cli/shell-hints.ts";
+import { forShell } from "../../../util/shell-word.ts";
 
 const CONFIG_DIR = "/etc/proconsul.d";
 const DATA_DIR = "/var/lib/proconsul";

@@ -3,7 +3,6 @@ import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../../acl/builti
 import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { localTime } from "../../../cli/moment.ts";
 import { asciiFileText } from "../../../config/file-text.ts";
-import { forShell } from "../../../doctor/finding.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import { SnapshotDecoder } from "../../../server/snapshots/snapshot-store.ts";
 import { checkSnapshotRecord } from "../../../state/record-form.ts";
@@ -14,6 +13,7 @@ import { Archive } from "../../backup/archive/archive-and-encryption.ts";
 import { survey } from "../../backup/archive/list-contents.ts";
 import { INDEX_MARGIN, indexAfterRestore, stateToRestore } from "../../backup/archive/state-for-restore.ts";
 import { confirmHash, replayAsked } from "../../backup/commands/replay.ts";
+import { forShell } from "../../../util/shell-word.ts";
 import { changesBetween, fingerprintOf, parseRecovery, type RecoveryFileContents } from "./recovery-file.ts";
 import type { Rebuild } from "./rebuilt-store.ts";
 import { savedMark } from "./saved-mark.ts";
