@@ -50,6 +50,7 @@ import type { ConsulDataDir } from "./storage/consul-data-dir.ts";
 import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
 import { trackLastSeen } from "./storage/rejoin-age.ts";
 import { openLogStore } from "./storage/log-store.ts";
+import { ignoreDataDir } from "./storage/git-ignore.ts";
 import { withNodeId } from "./storage/node-id.ts";
 import { setAsideIfAsked } from "./storage/set-aside.ts";
 import { textFiles, type TextFiles } from "./storage/text-files.ts";
@@ -321,6 +322,7 @@ export class AgentInstance {
     const { dataDir } = this.#config;
     if (dataDir === "") return { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
     this.#lock = await acquireDataDir(dataDir);
+    ignoreDataDir(dataDir);
     keepSpareDescriptors();
     const aside = this.#config.server ? await setAsideIfAsked(dataDir) : null;
     if (aside !== null)

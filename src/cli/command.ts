@@ -197,6 +197,12 @@ export class Invocation {
     }
   }
 
+  /** Writes a key or a token, which only the owner can read, and git ignores. @throws CliError */
+  async writeSecret(path: string, content: string): Promise<void> {
+    await this.io.keepOutOfGit?.(path);
+    await this.writeFile(path, utf8(content), 0o600);
+  }
+
   /** Reads an operand: "-" is standard input, "@path" is a file, anything else is literal. @throws CliError */
   async readOperand(operand: string): Promise<Uint8Array> {
     if (operand === "-") return this.io.stdin();

@@ -75,6 +75,8 @@ export interface CliIo {
   storage?(url: string): Promise<ClientStorage>;
   /** Opens a backup archive, with the keys of a file or those given. Absent if unsupported. @throws OperationalError */
   archive?(url: string, keyFile: string, keyLines?: readonly string[]): Promise<ArchiveAccess>;
+  /** Makes git ignore a file, if it is in a repository. It never rejects. */
+  keepOutOfGit?(path: string): Promise<void>;
   /** Creates a directory and its parents. Absent if files need no directories. */
   makeDir?(path: string): Promise<void>;
   /** Names in a directory, sorted, without "." and "..". */
@@ -196,6 +198,8 @@ export interface Installer extends MachineInfo {
   absolute(path: string): string;
   /** Creates a directory and its parents, unless it exists. */
   makeDir(path: string, mode: number): Promise<void>;
+  /** Makes git ignore these files of a directory, or else all that an agent keeps there. It never throws. */
+  keepOutOfGit?(dir: string, names?: readonly string[]): void;
   /** The names in a directory. Empty if it does not exist. */
   list(path: string): Promise<string[]>;
   read(path: string): Promise<string>;

@@ -13,6 +13,7 @@ import { addressesOf } from "../lookup/look-up.ts";
 import { configFiles, machineInfo } from "../config/files.ts";
 import { dial } from "../peers/dialler.ts";
 import { readableError } from "../file-error.ts";
+import { ignoreDataDir, ignoreIn } from "../storage/git-ignore.ts";
 import { NodeTls } from "../tls/agent-tls.ts";
 import { sentChain } from "../tls/deno-chain.ts";
 
@@ -25,6 +26,7 @@ export const nodeInstaller = (): Installer => ({
   ...machineInfo(),
   absolute: (path) => resolve(path),
   makeDir: (path, mode) => naming(path, () => makeDir(path, mode)),
+  keepOutOfGit: (dir, names) => (names === undefined ? ignoreDataDir(dir) : ignoreIn(dir, names)),
   list: (path) =>
     naming(path, () =>
       readdir(path).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? [] : Promise.reject(error))),

@@ -44,6 +44,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     },
     confirm,
     writeFile: writeWhole,
+    keepOutOfGit: async (path) => (await import("../storage/git-ignore.ts")).ignoreFile(path),
     makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),
     realPath: (path) => readable(path, () => realpath(path)),
     importModule: async (path) => (await import("./import-module.ts")).importModule(path),

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
-import { forShell } from "../../../src/doctor/finding.ts";
 import { formatInvitation } from "../../../src/features/setup/invitation-text.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { toolCommand } from "../../system/conformance/agent-process.ts";
+import { forShell } from "../../../src/util/shell-word.ts";
 import { createServer } from "node:net";
 
 const skip = spawnSync("script", ["--version"]).status !== 0 && "script from util-linux is missing";

@@ -8,7 +8,6 @@ import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } fr
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { forShell } from "../../../src/doctor/finding.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { runCli } from "../../support/commands.ts";
 import {
@@ -18,6 +17,7 @@ import {
   toolCommand,
 } from "../../system/conformance/agent-process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
+import { forShell } from "../../../src/util/shell-word.ts";
 import { Machine } from "./machines.ts";
 
 const DAY_MS = 86_400_000;

@@ -2,7 +2,6 @@
 import type { AclArea } from "../../../client/api/acl.ts";
 import { ClientError } from "../../../client/transport.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
-import { utf8 } from "../../../util/bytes.ts";
 import type { CliCommand, Invocation } from "../../command.ts";
 import { CliError } from "../../command.ts";
 import { readSecret } from "../../text-input.ts";
@@ -61,7 +60,7 @@ a file that only its owner can read. "logout" deletes the token.
     });
     await awaitReplication(call, acl, token);
     try {
-      await call.writeFile(sink, utf8(token), 0o600);
+      await call.writeSecret(sink, token);
     } catch (error) {
       // The secret could not be saved, so delete the token now. Nobody could log out with it later.
       await acl.logout({ token }).catch(() => call.warn("The unused token could not be deleted."));

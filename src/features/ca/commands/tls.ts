@@ -197,6 +197,6 @@ async function existingFile({ io }: Invocation, stem: string): Promise<string | 
 async function save(call: Invocation, stem: string, certificate: string, key: string): Promise<void> {
   await call.writeFile(`${stem}.pem`, utf8(certificate), 0o644);
   call.print(`==> Saved ${stem}.pem`);
-  await call.writeFile(`${stem}-key.pem`, utf8(key), 0o600);
+  await call.writeSecret(`${stem}-key.pem`, key);
   call.print(`==> Saved ${stem}-key.pem`);
 }

@@ -62,6 +62,7 @@ export async function adopt(
 
     await host.makeDir(configDir, 0o755);
     await host.makeDir(`${configDir}/${CA_DIR}`, 0o755);
+    host.keepOutOfGit?.(dataDir);
     await host.write(`${dataDir}/${ADOPTING}`, configDir, SECRET);
     // No agent may start with the keys of two attempts.
     await host.remove(`${configDir}/${AGENT_FILE}`);

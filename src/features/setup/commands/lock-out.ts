@@ -112,7 +112,7 @@ async function newToken(call: Invocation, file: string, node: string): Promise<s
   const secret = earlier === null ? signed(uuid(call.io.random(16))) : text(earlier).trim();
   if (secret !== signed(secret))
     throw new CliError(`${file} exists already, and was not written for ${node}. Name a file that does not exist`);
-  if (earlier === null && !call.flags.bool("dry-run")) await call.writeFile(file, utf8(`${secret}\n`), 0o600);
+  if (earlier === null && !call.flags.bool("dry-run")) await call.writeSecret(file, `${secret}\n`);
   return secret;
 }
 

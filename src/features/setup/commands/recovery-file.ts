@@ -1,7 +1,7 @@
 // `recovery-file`: saves the keys that `init -rebuild` needs, and reads the backup's from there. Not in Consul.
 import { CliError, type CliCommand, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
-import { text, utf8 } from "../../../util/bytes.ts";
+import { text } from "../../../util/bytes.ts";
 import { parseRecovery } from "../rebuild/recovery-file.ts";
 import type { IssuedRecoveryFile } from "../rebuild/routes.ts";
 
@@ -36,7 +36,7 @@ token needs acl:write. "doctor" says when to save it again.`,
           'could not open that archive. "proconsul recovery-file backup" gets them from it, for the servers. ' +
           "Or keep that file, and save under another name with -force.",
       );
-    await call.writeFile(path, utf8(File), 0o600);
+    await call.writeSecret(path, File);
     await attempt(`Wrote ${path}, but failed to tell the servers`, () =>
       transport.write("PUT", "operator/recovery-file/saved", {}, {}, { Fingerprint }),
     );
@@ -65,7 +65,7 @@ Put both on each server, and make key_file the key's full path there.
       const keys = `${saved.keys.join("\n")}\n`;
       const present = await call.io.readFile(keyFile).then(text, () => keys);
       if (present !== keys) throw new CliError(`${keyFile} exists, and may hold another key: choose another -key-file`);
-      await call.writeFile(keyFile, utf8(keys), 0o600);
+      await call.writeSecret(keyFile, keys);
       settings.push(["key_file", keyFile]);
       call.warn(`Wrote ${keyFile}. Put it on each server, and make key_file its full path there.`);
     }

@@ -85,6 +85,7 @@ export async function initialize(
 /** Creates the data directory and the configuration directory. */
 export async function makeDirs({ config, configDir }: InitRequest, host: Installer): Promise<void> {
   await host.makeDir(config.dataDir, 0o700);
+  host.keepOutOfGit?.(config.dataDir);
   await host.makeDir(configDir, 0o755);
   await host.makeDir(`${configDir}/${CA_DIR}`, 0o755);
 }
@@ -213,6 +214,7 @@ export async function checkUnused(
     isSeed(name) ||
     name.endsWith(".tmp") ||
     name === "lost+found" ||
+    name === ".gitignore" ||
     // The data directory is often the home of the service's user.
     name === ".cache" ||
     `${dataDir}/${name}` === configDir;

@@ -48,7 +48,7 @@ gossip encryption and mutual TLS:
     const names = { datacenter, primaryDatacenter: datacenter, domain: "consul." };
     const keys = { ...names, ...(await newDatacenterKeys(call.io)), rotation: null, hasMesh: true, grpcPort: -1 };
     await write(call, host, folder, keys, uuid(call.io.random(16)));
-    call.print("Keep a copy elsewhere, and out of version control.");
+    call.print("Git ignores them. Keep a copy elsewhere.");
     return 0;
   },
 };
@@ -121,6 +121,7 @@ async function write(
     "agent-ca.pem": client.certificate,
   };
   await host.makeDir(folder, 0o700);
+  host.keepOutOfGit?.(folder, Object.keys(texts));
   for (const [name, text] of Object.entries(texts)) await host.write(`${folder}/${name}`, text, 0o600);
   call.print(`Wrote the secrets of datacenter ${keys.datacenter} to ${folder}:`);
   for (const [name, use] of Object.entries(USES)) call.print(`  ${name.padEnd(18)}${use}`);

@@ -4,9 +4,9 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { test } from "node:test";
-import { forShell } from "../../../../src/doctor/finding.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { childEnvironment, RUNTIMES, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { forShell } from "../../../../src/util/shell-word.ts";
 
 const skip = spawnSync("script", ["--version"]).status !== 0 && "script from util-linux is missing";
 
