@@ -4,8 +4,10 @@ import type { CommandClient } from "../client/command-client.ts";
 import { ClientError, type ReadOptions } from "../client/transport.ts";
 import { FrameReader, startsAsFrames } from "../codec/snapshot-frame.ts";
 import { decode } from "../codec/value.ts";
+import { openSnapshotFile } from "../server/snapshots/pack-snapshot-file.ts";
 import type { LeftOut } from "../types/left-out.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
+import { slicesOf } from "../util/chunks.ts";
 import { leftOutLines } from "../util/print-left-out.ts";
 import { SnapshotTarReader } from "../util/snapshot-tar-reader.ts";
 import type { SnapshotMeta } from "../util/snapshot-tar.ts";
@@ -106,3 +108,19 @@ async function readTar(input: ReadableStream<Uint8Array>): Promise<SnapshotMeta>
     tar.push(value);
   }
 }
+
+/** How many URLs a snapshot file has for the servers to check. It never holds the whole state. */
+export async function urlsIn(file: Uint8Array): Promise<number> {
+  const { isConsul, state } = await openSnapshotFile(file);
+  if (isConsul) return 0;
+  const ids = new Set<string>();
+  const reader = new FrameReader();
+  for await (const slice of slicesOf(state, 64 * 1024))
+    for (const frame of reader.push(slice))
+      for (const row of decode(frame) as SnapshotRecord[]) if (row.table === "urlChecks") ids.add(row.record.ServiceID);
+  return ids.size;
+}
+
+/** What a restore does with a snapshot's URLs. */
+export const urlsText = (count: number): string =>
+  `Registered URLs that this datacenter will call, with their checks' headers: ${count}.`;

@@ -3,8 +3,9 @@
 // docs/operating/backup.md lists every link, with the way to turn it on.
 //
 // Backups, alerts, gateways and replication rules follow a server's configuration, checks are run by the agent that
-// registered them or by the cluster that their row names, and `StateStore.lasting` keeps the cluster's own records of
-// backups, alerts and a migration. That leaves the replication tokens, which this file covers.
+// registered them, and `StateStore.lasting` keeps the cluster's own records of backups, alerts and a migration. URLs
+// are an exception: any restore takes them over, since a check only reads. That leaves the replication tokens, which
+// this file covers.
 import type { OutsideLink } from "../types/restore-access.ts";
 import type { TokenPurpose } from "./tables/token-purposes.ts";
 

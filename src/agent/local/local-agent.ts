@@ -323,6 +323,11 @@ export class LocalAgent {
    */
   registerService(definition: ServiceDefinition, replaceExistingChecks: boolean): Promise<void> {
     const registrations = this.#registrations([definition], "remote", replaceExistingChecks);
+    return this.addServices(registrations).then(() => this.afterRegister.forEach((listener) => listener(definition)));
+  }
+
+  /** Like `registerService`, for services whose definitions have been converted already. */
+  addServices(registrations: readonly LocalServiceRegistration[]): Promise<void> {
     const subject = {
       serviceIds: registrations.map(({ service }) => service.ID),
       checkIds: registrations.flatMap(({ checks }) => checks.map(({ id }) => id)),
@@ -331,7 +336,7 @@ export class LocalAgent {
       this.#allow(registrations.flatMap(({ checks }) => checks));
       this.#options.server?.memory?.admitBytes(addedBytes(this.#state, registrations, []));
       for (const registration of registrations) this.#state.addService(registration);
-    }).then(() => this.afterRegister.forEach((listener) => listener(definition)));
+    });
   }
 
   /** Returns a registration for each service, followed by one for its sidecar, if any. */

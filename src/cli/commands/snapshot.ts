@@ -16,6 +16,8 @@ import {
   restoreErrorText,
   verifying,
   warnLeftOut,
+  urlsIn,
+  urlsText,
 } from "../snapshot-file.ts";
 import { isPlace, localPath, writePlace } from "../snapshot-url.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
@@ -122,8 +124,11 @@ become valid and which are revoked. -dry-run shows both beforehand.`,
     const shared = await warnOfReplication(call, client);
     const protection = await protectionOf(call, client);
     try {
+      // The restore itself says what is wrong with a damaged file.
+      const urls = await urlsIn(bytes).catch(() => 0);
       if (call.flags.bool("dry-run")) {
         await previewAccess(call, client, protection, bytes);
+        if (urls > 0) call.print(urlsText(urls));
         call.print("This was a dry run: nothing was changed.");
         return 0;
       }
@@ -131,6 +136,7 @@ become valid and which are revoked. -dry-run shows both beforehand.`,
       warnLeftOut(call, LeftOut);
       // Standard output stays as Consul's.
       if (Access !== null) call.warn(accessText(Access));
+      if (urls > 0) call.warn(urlsText(urls));
     } catch (error) {
       throw new CliError(`Error restoring snapshot: ${restoreErrorText(error)}`, { cause: error });
     }

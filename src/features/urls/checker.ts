@@ -20,13 +20,13 @@ const FIRST_RUNS_MS = 5000;
 const RETRY_MS = 1000;
 const NOT_CALLED: CheckOutcome = {
   status: "critical",
-  output: "This URL was restored from another cluster's data, and a copy calls no URL. Register it again",
+  output: "This URL came with another cluster's data, as in a rehearsal, and is not called. Register it again",
 };
 
 /** One check, while this server leads. */
 interface Checked {
   readonly row: UrlCheck;
-  /** False if it came with another cluster's data. */
+  /** False in a rehearsal, which has another cluster's data. */
   readonly isOwn: boolean;
   firstRun: Timer | null;
   running: AbortController | null;
@@ -45,8 +45,11 @@ export class UrlChecker {
   /** By folded ID. */
   readonly #checks = new Map<string, Checked>();
   readonly #stopped = new AbortController();
+  readonly #isRestored: boolean;
 
-  constructor(agent: Agent) {
+  /** @param isRestored an operator has restored the store, so all its URLs are this cluster's to call. */
+  constructor(agent: Agent, isRestored: boolean) {
+    this.#isRestored = isRestored;
     const { platform, timers, random, config } = (this.#agent = agent);
     this.#host = new MachineHost<CheckInput, CheckEffect>({
       machine: new CheckScheduler({ random, updateIntervalMs: config.checkUpdateIntervalMs }),
@@ -58,7 +61,7 @@ export class UrlChecker {
     });
     const rows = agent.server.state.urlChecks();
     for (const row of rows) this.#add(row, random.float() * Math.min(row.Spec.intervalMs, FIRST_RUNS_MS));
-    if (rows.some(({ Cluster }) => Cluster === "")) void this.#claim();
+    if (rows.length > 0) void this.#claim();
   }
 
   /** The IDs of the checks whose first result is not in the catalog yet. */
@@ -91,8 +94,7 @@ export class UrlChecker {
   }
 
   #owns({ Cluster }: UrlCheck): boolean {
-    const { state, group } = this.#agent.server;
-    return !state.isStored && (Cluster === "" || Cluster === group.cluster);
+    return this.#isRestored || Cluster === "" || Cluster === this.#agent.server.group.cluster;
   }
 
   #add(row: UrlCheck, delayMs: number): void {
@@ -178,13 +180,18 @@ export class UrlChecker {
     return { type: "txn", operations: [{ kind: "check", verb: "cas", check, index }] };
   }
 
-  /** Takes the checks that a rebuild has released, so that a copy of this cluster does not call them. */
+  /** Records that the checks of a restore or a rebuild are this cluster's. Only released checks can be claimed. */
   async #claim(): Promise<void> {
-    const { server } = this.#agent;
-    while (!this.#stopped.signal.aborted && server.state.urlChecks().some(({ Cluster }) => Cluster === "")) {
-      await this.#pause();
+    const { server, timers } = this.#agent;
+    // Nothing may be proposed while an entry is applied.
+    await timers.sleep(0);
+    while (!this.#stopped.signal.aborted) {
       const { cluster } = server.group;
-      if (cluster !== undefined) await this.#propose({ type: "url.hand-over", cluster }, "rebuild");
+      const due = server.state.urlChecks().filter((row) => row.Cluster !== cluster && this.#owns(row));
+      if (due.length === 0) return;
+      const to = due.some(({ Cluster }) => Cluster !== "") ? "" : cluster;
+      if (to !== undefined) await this.#propose({ type: "url.hand-over", cluster: to }, "restored URLs");
+      await this.#pause();
     }
   }
 

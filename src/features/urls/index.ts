@@ -14,6 +14,7 @@ import { UrlChecker } from "./checker.ts";
 import { type HeldUrl, urlLookup, urlRegister } from "./endpoints.ts";
 import { deregister, isDenied, lookUp, lookUpIfLikely, readService, setMaintenance } from "./held-urls.ts";
 import { dropOldCopies } from "./old-copies.ts";
+import { takeOverUrls } from "./on-worker.ts";
 import { registerUrl, returning } from "./register.ts";
 import { registered, replaceUrls } from "./replacements.ts";
 
@@ -41,7 +42,7 @@ export const urls: Feature = {
   ],
   endpoints: [urlRegister, urlLookup],
   attach(agent) {
-    agent.role.server?.add(leading(agent));
+    agent.role.server?.add(sleeps(agent) ? onWorker(agent) : leading(agent));
     return sleeps(agent) ? null : onAgent(agent);
   },
 };
@@ -49,21 +50,33 @@ export const urls: Feature = {
 /** Such an agent is its whole datacenter, so what it holds outlives everything already. */
 const sleeps = ({ platform }: Agent): boolean => platform.tables !== undefined;
 
+function onWorker(agent: Agent): ServerPart {
+  const takeOver = (): void => void takeOverUrls(agent);
+  // An eviction may have cut the last move short.
+  agent.local.afterSync.add(takeOver);
+  return { restoreDone: takeOver };
+}
+
 function leading(agent: Agent): ServerPart {
+  /** Every server notes it, because the one that restores may lose the lead before it has claimed the URLs. */
+  let isRestored = false;
   const stop = (): void => {
     urlCheckers.get(agent)?.stop();
     urlCheckers.delete(agent);
   };
   const restart = (): void => {
     stop();
-    if (agent.server.leading && agent.readOnlyStore === null) urlCheckers.set(agent, new UrlChecker(agent));
+    if (agent.server.leading && agent.readOnlyStore === null) urlCheckers.set(agent, new UrlChecker(agent, isRestored));
   };
-  // It leads anew at each wake-up, and only a restore can bring it such checks.
-  if (sleeps(agent)) return { restoreDone: restart, lost: stop, stop };
   return {
     led: restart,
     replaced: restart,
-    restoreDone: restart,
+    restored() {
+      isRestored = true;
+      restart();
+      const urls = new Set(agent.server.state.urlChecks().map(({ ServiceID }) => ServiceID)).size;
+      if (urls > 0) agent.log.info("this cluster calls the URLs of the restored snapshot", { urls });
+    },
     lost: stop,
     stop,
     changed(changes) {

@@ -71,5 +71,13 @@ export async function datacenter(t: TestContext, size: number, options: ClusterO
     const { ID } = (await ok(leader, "PUT acl/policy", { Name: `p${++policies}`, Rules })).json();
     return (await ok(leader, "PUT acl/token", { Policies: [{ ID }] })).json();
   };
-  return { cluster, first: cluster.nodes[0]!, web, send, ok, add, instances, isInDns, client, token };
+  /** Waits for the format that URLs need, and gives this server the lead. */
+  const lead = async (node: Node): Promise<void> => {
+    await cluster.until(() => node.server.state.formatVersion >= 6, "format 6", 600_000);
+    const leader = await cluster.untilLeader();
+    if (leader !== node) await ok(leader, `POST operator/raft/transfer-leader?id=${node.id}`);
+    await cluster.until(() => cluster.leader === node, `${node.name} leads`);
+    await cluster.advance(3000);
+  };
+  return { lead, cluster, first: cluster.nodes[0]!, web, send, ok, add, instances, isInDns, client, token };
 }

@@ -1,7 +1,7 @@
 // Says what a restore would change, by comparing the backup with a snapshot of the datacenter.
 import { count } from "../../../causes/words.ts";
 import type { Invocation } from "../../../cli/command.ts";
-import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
+import { fetchSnapshot, recordsOf, urlsText } from "../../../cli/snapshot-file.ts";
 import type { CommandClient } from "../../../client/command-client.ts";
 import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
@@ -33,7 +33,9 @@ export async function printChanges(
   const shownName = (row: SnapshotRecord): Named | null =>
     (isPlain || !isAccessRecord(row)) && !isAbsent(row) ? nameOf(row) : null;
   const unmatched = new Map<string, SnapshotRecord>();
+  const urls = new Set<string>();
   for (const record of backup.records()) {
+    if (record.table === "urlChecks") urls.add(record.record.ServiceID);
     const named = shownName(record);
     if (named !== null) unmatched.set(named.join(), record);
   }
@@ -53,6 +55,7 @@ export async function printChanges(
     if (records.length > 0) call.print(`The restore ${verb} ${summaryOf(records)}.`);
     if (call.flags.bool("show")) for (const [kind, name] of records) call.print(`  ${kind} ${quote(name)}`);
   }
+  if (urls.size > 0) call.print(urlsText(urls.size));
 }
 
 function summaryOf(records: readonly Named[]): string {
