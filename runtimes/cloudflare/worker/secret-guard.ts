@@ -19,6 +19,9 @@ const TO_DO =
   "This datacenter is closed: no secret is set.\n" +
   "Set one with `npx wrangler secret put PROCONSUL_TOKEN`, and send it as X-Consul-Token (or CONSUL_HTTP_TOKEN for the CLI).\n" +
   "For an environment such as staging, add `--env <name>`, or you replace the secret of production.\n";
+const EXPOSED =
+  "The secret in this request has crossed the internet unencrypted. Replace it: " +
+  "the Worker's own with `npx wrangler secret put PROCONSUL_TOKEN`, and an ACL token with a new one.\n";
 
 /** Returns the response that refuses a request, or null if the request is allowed. */
 export async function refusalOf(
@@ -46,6 +49,20 @@ export async function refusalOf(
     );
   for (const one of secrets) if (one !== "" && (await isSame(given, one))) return null;
   return refused("permission-denied/secret-wrong", "Permission denied: this is not the secret of this datacenter\n");
+}
+
+/**
+ * Refuses plain HTTP from the internet, which Cloudflare passes on like HTTPS. A redirect would hide the leak. A binding
+ * or a tunnel to `wrangler dev` may give a visitor's request an `http:` URL, but the edge's header has its true scheme.
+ */
+export function plainHttpRefusal(request: Request, url: URL): Response | null {
+  const { headers } = request;
+  if (url.protocol !== "http:" || !headers.has("cf-ray") || headers.get("x-forwarded-proto") === "https") return null;
+  const hasSecret = tokenOf(request) || headers.has("authorization") || url.pathname === "/v1/acl/login";
+  return refused(
+    "permission-denied",
+    `Plain HTTP is refused: use https://${url.hostname}\n${hasSecret ? EXPOSED : ""}`,
+  );
 }
 
 /** Refuses an ACL token that is too long to pass on. */

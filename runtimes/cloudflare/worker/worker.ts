@@ -4,7 +4,15 @@ import { CLUSTER_HEADER, CLUSTER_PARAM } from "../../../src/types/cluster-pin.ts
 import { ERROR_HEADER } from "../../../src/types/error.ts";
 import { jurisdictionFault } from "../jurisdiction.ts";
 import { IS_SECRET_HEADER, isSecret } from "../replaced-secret.ts";
-import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRefusal } from "./secret-guard.ts";
+import {
+  aclTokenOf,
+  isPagePath,
+  isPreflight,
+  LIVENESS_PATH,
+  plainHttpRefusal,
+  refusalOf,
+  tokenRefusal,
+} from "./secret-guard.ts";
 import { heldWatch } from "./held-watches.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, PACKED_HEADER } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
@@ -28,6 +36,8 @@ const UNBOUND = "Bind the Durable Object class DatacenterObject as DATACENTER in
 export async function answer(request: Request, bindings: Bindings, isOwn: boolean = false): Promise<Response> {
   const url = new URL(request.url);
   if (url.pathname === LIVENESS_PATH) return new Response("ok\n");
+  const plain = plainHttpRefusal(request, url);
+  if (plain !== null) return plain;
   if (bindings?.DATACENTER === undefined) return new Response(UNBOUND, { status: 500 });
   const environment = environmentOf(bindings);
   const { hasAcls, pageRoot } = await workerConfig(environment);

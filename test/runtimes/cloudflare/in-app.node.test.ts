@@ -7,8 +7,8 @@ import { TestSocket } from "./socket.ts";
 
 const SECRET = "the secret";
 const BASE = "/ops/consul";
-/** Cloudflare's edge adds this header to every visitor's request. */
-const VISITOR = { "cf-ray": "1" };
+/** Cloudflare's edge adds these headers to every visitor's request. */
+const VISITOR = { "cf-ray": "1", "x-forwarded-proto": "https" };
 let code: WorkerCode;
 before(async () => {
   code = await bundle("test/runtimes/cloudflare/hono-app.ts");
@@ -22,6 +22,31 @@ function appWith(bindings: Record<string, string>): () => LocalWorker {
   after(() => worker?.stop());
   return () => worker;
 }
+
+describe("over plain HTTP", () => {
+  const app = appWith({ PROCONSUL_TOKEN: SECRET });
+  const edge = { ...VISITOR, "x-forwarded-proto": "http" };
+  const ask = async (path: string, headers: Record<string, string>, method = "GET"): Promise<string> => {
+    const response = await fetch(app().base + BASE + path, { method, headers });
+    return `${response.status} ${await response.text()}`;
+  };
+
+  test("a request from the internet is refused, and told to replace a secret that came with it", async () => {
+    const exposed = /^403 .*https:\/\/.*\n.*Replace it/;
+    assert.match(await ask("/v1/kv/a", { ...edge, "x-consul-token": SECRET }, "PUT"), exposed);
+    assert.match(await ask("/v1/kv/a", { ...edge, authorization: `Bearer ${SECRET}` }), exposed);
+    assert.match(await ask(`/v1/kv/a?token=${SECRET}`, edge), exposed);
+    assert.match(await ask("/v1/acl/login", edge, "POST"), exposed);
+    // The web UI would ask for the secret.
+    assert.match(await ask("/ui/", edge), /^403 .*https:\/\/.*\n$/);
+    assert.equal(await ask("/livez", edge), "200 ok\n");
+  });
+
+  test("a local request is served, and so is one that a binding or a tunnel passes on from HTTPS", async () => {
+    for (const headers of [{}, VISITOR])
+      assert.equal(await ask("/v1/kv/a", { ...headers, "x-consul-token": SECRET }), "404 ");
+  });
+});
 
 describe("in an app without a secret", () => {
   const app = appWith({ CONFIG: "the app's own", PROCONSUL_CONFIG: "", CORS_ORIGIN: "*", PROCONSUL_CORS_ORIGIN: "" });

@@ -289,7 +289,7 @@ describe("the Worker: access control", () => {
   });
 
   test("a Worker without a secret refuses outside requests, with advice on what to set", async () => {
-    const answer = await worker.fetch("/v1/kv/a", { headers: { "CF-Ray": "8c0ffee0" } });
+    const answer = await worker.fetch("/v1/kv/a", { headers: { "CF-Ray": "8c0ffee0", "X-Forwarded-Proto": "https" } });
     assert.equal(answer.status, 403);
     assert.match(await answer.text(), /wrangler secret put PROCONSUL_TOKEN/);
   });
