@@ -1,4 +1,5 @@
 // Turns an agent's address into a URL.
+import { impliesTls } from "../util/agent-url.ts";
 
 const runtime = globalThis as {
   process?: { env?: Record<string, string | undefined> };
@@ -17,5 +18,5 @@ const setting = (variable: string): string | false | undefined =>
 export function urlOf(address: string): string {
   const isTls = address === setting("CONSUL_HTTP_ADDR") && /^(1|t|true)$/i.test(setting("CONSUL_HTTP_SSL") || "");
   const url = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}`;
-  return isTls ? url.replace(/^http:/i, "https:") : url;
+  return isTls || impliesTls(address) ? url.replace(/^http:/i, "https:") : url;
 }

@@ -2,7 +2,7 @@
 import { type callFetch, type ClientFetch, isStream, reason, wasUnsent } from "./call-fetch.ts";
 import { isBytes } from "./json.ts";
 import { type Attempt, type Carried, isFull, type Queued, type Ready, type Received } from "./received.ts";
-import { following, isSameHost } from "./redirects.ts";
+import { following, isUpgrade } from "./redirects.ts";
 import { ROTATIONS_MAX } from "./retries-and-timeouts.ts";
 import { sendOnce, sendRenewal } from "./send-once.ts";
 import { SilenceLimit, waitMsOf } from "./silence.ts";
@@ -169,17 +169,24 @@ export class Exchange {
     const { background, lane } = this.#request.options ?? {};
     const send: typeof callFetch = background?.fetch ?? (lane === "renewals" ? sendRenewal : sendOnce);
     const step = (at: string, own: RequestInit): Promise<Response> => send(this.#sender.fetch, at, unproxied(at, own));
-    const response = await following(step, url, init, (from, to) => isSameHost(from, to) || this.#isAnonymous(init));
+    const response = await following(step, url, init, (from, to) => this.#mayFollow(init, from, to));
     const text = this.#streams?.(response)
       ? undefined
       : await silence.text(response, response.ok ? onProgress : undefined);
     return { response, text };
   }
 
-  /** False if the request may have credentials: in its headers, from the program's `fetch`, or as a login. */
-  #isAnonymous({ headers }: RequestInit): boolean {
+  /**
+   * A request with credentials stays in its origin. Following it up to HTTPS would hide that every request sends them
+   * in plain text first. The program's `fetch` may add credentials too, so it stays on its host.
+   */
+  #mayFollow({ headers }: RequestInit, from: URL, to: URL): boolean {
     const { fetch, headers: own } = this.#sender;
-    return !fetch && !own && !(headers as Headers).has("X-Consul-Token") && !this.#url.includes("/v1/acl/");
+    const hasSecret =
+      !new Headers(own).keys().next().done ||
+      (headers as Headers).has("X-Consul-Token") ||
+      this.#url.includes("/v1/acl/");
+    return from.origin === to.origin || (!hasSecret && (!fetch || isUpgrade(from, to)));
   }
 
   /** Checks the headers as they are now, before the request waits. */

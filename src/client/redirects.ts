@@ -14,9 +14,9 @@ export const locationOf = ({ status, headers }: Response): string | null =>
 /** Frees the connection of a response that nobody reads. */
 export const discard = (response: Response): void => void response.body?.cancel?.().catch(() => {});
 
-/** True within one origin, and from HTTP to HTTPS on one host. */
-export const isSameHost = (from: URL, to: URL): boolean =>
-  from.origin === to.origin || (from.hostname === to.hostname && from.protocol === "http:" && to.protocol === "https:");
+/** True from HTTP to HTTPS on one host. */
+export const isUpgrade = (from: URL, to: URL): boolean =>
+  from.hostname === to.hostname && from.protocol === "http:" && to.protocol === "https:";
 
 /**
  * Sends a request, and again for each redirect. One that is not followed is returned.
@@ -26,7 +26,7 @@ export async function following(
   send: (url: string, init: RequestInit) => Promise<Response>,
   url: string,
   init: RequestInit,
-  mayFollow?: typeof isSameHost,
+  mayFollow?: typeof isUpgrade,
   left: number = REDIRECTS_MAX,
 ): Promise<Response> {
   const response = await send(url, init);

@@ -385,7 +385,10 @@ const unsentError = (status: number, body: string): ClientError =>
 /** A browser hides where a redirect leads. Its query may hold a secret. */
 function redirectError(request: string, response: Response, text: string): ClientError {
   const to = locationOf(response)?.replace(/\?.*/, "") ?? "another URL";
-  const message = `${request}: a redirect to ${to} was not followed: if the agent is there, use that address`;
+  const advice = /^\w+ "http:.* https:/i.test(`${request} ${to}`)
+    ? "use an address with https://, and replace the secret if this request took one over an untrusted network"
+    : "if the agent is there, use that address";
+  const message = `${request}: a redirect to ${to} was not followed: ${advice}`;
   return new ClientError(response.status, text.trim(), message);
 }
 

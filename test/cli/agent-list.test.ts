@@ -1,6 +1,7 @@
 // A list in -http-addr. The agents are scripted, and each host's name says what it does.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createClient } from "../../src/client/client.ts";
 import { packSnapshotFile } from "../../src/server/snapshots/pack-snapshot-file.ts";
 import { FrameWriter } from "../../src/codec/snapshot-frame.ts";
 import { type Answer, type Asked, never, type Responder } from "../client/fake-agent.ts";
@@ -278,4 +279,21 @@ test("CONSUL_HTTP_ADDR takes no list, unless the flag replaces it", async () => 
     assert.deepEqual([code, lines], [1, []]);
   }
   assert.deepEqual(hostsOf((await run("members -http-addr=c:1", agents(), withList)).io), ["c"]);
+});
+
+test("the commands and the client use HTTPS where an address must mean it, and elsewhere do as Consul", async () => {
+  const secure = ["dc.example.workers.dev", "DC.Example.Workers.Dev./", "app.pages.dev/consul", "a.example.com:443"];
+  const plain = ["consul.service.consul:8500", "consul.internal", "consul.dev", "10.0.0.1", "[::1]:8500", "a:4430"];
+  const cases = [
+    ...[...secure, "http://dc.example.workers.dev"].map((address) => [address, "https:"] as const),
+    ...[...plain, "a.workers.dev.internal", "a/b.workers.dev", "http://a:443"].map((each) => [each, "http:"] as const),
+  ];
+  for (const [address, protocol] of cases) {
+    const { io } = await run(["info", `-http-addr=${address}`], agents());
+    const used = [io.agent.asked[0]!.url.protocol];
+    const fetch = async (url: string): Promise<Response> => (used.push(new URL(url).protocol), Response.json("a"));
+    for (const where of [{ address }, { addresses: [address] }])
+      await createClient({ ...where, fetch, token: "t" }).status.leader();
+    assert.deepEqual([...new Set(used)], [protocol], address);
+  }
 });

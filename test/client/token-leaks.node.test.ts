@@ -69,7 +69,7 @@ for (const runtime of RUNTIMES) {
   });
 }
 
-test("a redirect is followed within the origin and up to HTTPS, and the error names any other", async () => {
+test("a redirect is followed within the origin, and the error names any other", async () => {
   const get = async (address: string, location: string): Promise<string[]> => {
     const tokens: string[] = [];
     const fetch = async (_: string, { headers }: RequestInit): Promise<Response> =>
@@ -79,13 +79,24 @@ test("a redirect is followed within the origin and up to HTTPS, and the error na
     await createClient({ address, fetch, token: "t" }).status.leader();
     return tokens;
   };
-  for (const to of ["http://a.test", "https://a.test:8501"])
-    assert.deepEqual(await get("http://a.test", `${to}/v1/status/leader`), ["t", "t"]);
+  assert.deepEqual(await get("https://a.test", "https://a.test/v1/status/leader"), ["t", "t"]);
   for (const to of ["http://a.test/", "https://a.test:1/", "https://b.a.test/"])
     await assert.rejects(get("https://a.test", `${to}?code=1`), {
       isStranger: true,
       message: `Get "https://a.test/v1/status/leader": a redirect to ${to} was not followed: if the agent is there, use that address`,
     });
+});
+
+test("a redirect up to HTTPS does not hide that a secret has travelled in plain text", async () => {
+  const fetch = async (url: string): Promise<Response> =>
+    url.startsWith("https:") ? Response.json("a") : Response.redirect(url.replace("http:", "https:"), 308);
+  const address = "consul.example.com";
+  const message = /was not followed: use an address with https:\/\/, and replace the secret/;
+  for (const secret of [{ token: "t" }, { token: () => "t" }, { headers: { Authorization: "Bearer t" } }])
+    await assert.rejects(createClient({ address, fetch, ...secret }).status.leader(), { message });
+  const { status, transport } = createClient({ address, fetch, headers: {} });
+  await assert.rejects(transport.write("POST", "acl/login", {}, {}, { BearerToken: "t" }), { message });
+  assert.equal(await status.leader(), "a");
 });
 
 test("a client without credentials follows a redirect to another host, but not with a login", async (t) => {
