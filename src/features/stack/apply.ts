@@ -98,7 +98,14 @@ async function write(api: Transport, planned: Planned, lock: RunLock, tick: Tick
     for (const [id, course] of courses) {
       const old = survey.owned.get(id) ?? survey.released.get(id);
       const next = entries.get(id);
-      const entry: LedgerEntry = { ...old, Released: undefined, ...next, Hashes: [...new Set(course)] };
+      // Nothing shows whether a check's query has been written, so a run after a stop writes it again.
+      const entry: LedgerEntry = {
+        ...old,
+        Released: undefined,
+        ...next,
+        Query: undefined,
+        Hashes: [...new Set(course)],
+      };
       const parts = next?.Parts && [...new Set([...next.Parts, ...partsIn(survey.live.get(id)?.body ?? {})])];
       meanwhile.set(id, parts ? { ...entry, Parts: parts } : entry);
     }

@@ -45,6 +45,8 @@ export interface RehearsalOutcome {
   readonly steps: readonly Done[];
   /** The records that cannot be compared without their secrets. */
   readonly unknown: ReadonlySet<string>;
+  /** From `checkQueryHashes`. */
+  readonly queries: ReadonlyMap<string, string>;
 }
 
 /** @param isTakingOver adopts a global record also if a datacenter could not be asked about it. */
@@ -75,7 +77,9 @@ export function compare(stack: Stack, survey: StackSurvey, outcome: RehearsalOut
       borrowed.push({ record, isSame: !isWritten || isUnknown });
       continue;
     }
-    if (record !== undefined) entries.set(id, entryOf(record, course.at(-1)!, isWritten ? undefined : entry));
+    const Query = outcome.queries.get(id);
+    if (record !== undefined)
+      entries.set(id, { ...entryOf(record, course.at(-1)!, isWritten ? undefined : entry), ...(Query && { Query }) });
     else if (!isWritten && course[0] !== ABSENT && isSecretEntry(entry) && !owners.rivalFor(named))
       entries.set(id, { ...entry!, Released: true });
     const isListed = isWritten || isAdopted || (record === undefined && course[0] !== ABSENT);
@@ -114,20 +118,24 @@ interface Difference extends Pick<PlannedChange, "action" | "before" | "after"> 
 
 function difference(
   named: Named,
-  { live }: StackSurvey,
+  { live, owned }: StackSurvey,
   outcome: RehearsalOutcome,
   steps: readonly Done[],
 ): Difference {
-  const { start, end } = outcome;
+  const { start, end, queries } = outcome;
   const id = idOf(named);
   const isKey = named.kind === "key";
-  const before = (start.get(id) ?? live.get(id))?.body ?? null;
+  const rehearsed = (start.get(id) ?? live.get(id))?.body ?? null;
+  // Version 0.8.0 stored a check's whole query, which the rehearsal has hidden.
+  const CheckPath = named.kind === "url" && live.get(id)?.body["CheckPath"];
+  const before = CheckPath ? { ...rehearsed, CheckPath } : rehearsed;
   let after: RecordBody | null = before;
   if (steps.length > 0) after = isKey ? steps[0]!.body : (end.get(id)?.body ?? null);
   const from = hashOf(named, before);
   const to = after === before || (isKey && isSameKey(before, after)) ? from : hashOf(named, after);
   const interims = steps.flatMap(({ interim }) => (interim ? hashOf(named, interim.body) : []));
-  const isWritten = from !== to || interims.length > 0;
+  const isWritten =
+    from !== to || interims.length > 0 || (steps.length > 0 && queries.get(id) !== owned.get(id)?.Query);
   const action = !isWritten ? "keep" : before === null ? "add" : after === null ? "delete" : "change";
   const relinked =
     isWritten && named.kind === "role" && before ? asPoliciesAreRenamed(before, outcome.steps, live) : [];

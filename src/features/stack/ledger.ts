@@ -33,6 +33,8 @@ export interface LedgerEntry {
   readonly ID?: string;
   /** The service of a URL, by which the catalog finds it. */
   readonly Service?: string;
+  /** The slow hash of a URL's `CheckPath`, if the catalog has only a part of that. */
+  readonly Query?: string | undefined;
 }
 
 /** True if the record's body may not be shown. */

@@ -4,6 +4,7 @@ import type { Transport } from "../../client/transport.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { ABSENT, isZero } from "./bodies.ts";
 import { compare, type Compared } from "./changes.ts";
+import { checkQueryHashes } from "./check-query.ts";
 import { NOT_SHOWN, shownPlace } from "./folder/problems.ts";
 import { addStops, danglingLinks, linksOf, oversizedKeys } from "./guards.ts";
 import { addImpact } from "./impact/index.ts";
@@ -71,7 +72,8 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
     if (problems.length > 0) throw new FolderError(problems);
     const end = await readState(transport, named.filter(isRehearsed), tick);
     const steps = [...goals.filter((step) => !isTried(step)), ...done];
-    const compared = compare(stack, survey, { start: rehearsal.state, end, steps, unknown }, !!waivers.takeOver);
+    const outcome = { start: rehearsal.state, end, steps, unknown, queries: await checkQueryHashes(stack) };
+    const compared = compare(stack, survey, outcome, !!waivers.takeOver);
     const { plan } = compared;
     plan.notes.push(...notesOf(stack, survey, rehearsal));
     const { primary } = survey.federation;

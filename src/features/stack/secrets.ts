@@ -3,6 +3,7 @@ import { decodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { foldSnake } from "../../util/decode-json.ts";
 import { isSecret, secretPaths } from "../../util/secrets.ts";
+import { hasCheckQuery } from "./check-query.ts";
 import type { RecordBody, Named, SecretVariable, StackRecord } from "./types.ts";
 
 /** The environment's variables. */
@@ -95,6 +96,7 @@ export const valueOfKey = (body: RecordBody | null): Uint8Array =>
 
 /** The places in a record that are secret wherever their values come from. */
 export function secretPathsOf({ kind, name }: Named, body: RecordBody | null): SecretVariable["path"][] {
+  if (kind === "url" && hasCheckQuery(body)) return [["CheckPath"], ...secretPaths({ ...body, CheckPath: "" })];
   if (kind !== "key") return secretPaths(body);
   return isSecret(name, text(valueOfKey(body))) ? [["Value"]] : [];
 }

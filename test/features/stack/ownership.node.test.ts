@@ -310,7 +310,7 @@ test("what has no effect, or will not stay secret, gets a warning with its file 
     "acl/policies/body.json": '{\n"Name": "body",\n"Rules": "acl = \\"read\\""\n}',
     "services/pay.hcl": 'ID = "pay"\nURL = "http://127.0.0.1:1"\nCheckPath = { from_env = "PATH_WITH_KEY" }',
   });
-  state.env["PATH_WITH_KEY"] = "/health?key=1";
+  state.env["PATH_WITH_KEY"] = "/health/k3y";
   for (const line of ["validate ./infra", "plan ./infra", "apply ./infra -yes"]) {
     const said = await type(line);
     assert.match(said, /typo\.hcl:2: policy "typo": "keys_prefix" has no effect; did you mean "key_prefix"\?/);

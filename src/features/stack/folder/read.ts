@@ -1,5 +1,6 @@
 // Reads a folder as one list of wanted records, with all that is wrong with it.
 import { quote } from "../../../util/quote.ts";
+import { hasCheckQuery } from "../check-query.ts";
 import { pathFault } from "../kinds/kind.ts";
 import type { Variables } from "../secrets.ts";
 import {
@@ -227,8 +228,13 @@ function wanted(drafts: Draft[], { variables, allowsUnset }: FolderOptions, prob
     if (fault !== undefined) problems.add(draft.place, `${fault}: change the name`);
     for (const { variable, place } of allowsUnset ? [] : unset)
       if (variable !== "") problems.add(place, `the environment variable ${variable} is not set, or is empty`);
+    const query = hasCheckQuery(record.body) ? record.body["CheckPath"] : null;
     for (const { variable, place } of IN_CATALOG.has(draft.kind) ? sources : [])
-      problems.warn(place, `the value of ${variable} will be readable in the catalog, and perhaps in a check's output`);
+      if (variables[variable] !== query)
+        problems.warn(
+          place,
+          `the value of ${variable} will be readable in the catalog, and perhaps in a check's output`,
+        );
     return problems.outside.has(draft.place.path) ? { ...record, isOutside: true } : record;
   });
 }

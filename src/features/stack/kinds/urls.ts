@@ -4,6 +4,7 @@ import { segment, type Transport } from "../../../client/transport.ts";
 import { registerUrl, type SendUrl } from "../../../client/discovery/url-service.ts";
 import { URL_NODE } from "../../../types/url-node.ts";
 import { pruned, without } from "../bodies.ts";
+import { shownCheckPath } from "../check-query.ts";
 import type { RecordBody } from "../types.ts";
 import { type KindApi, mapReads, type Present } from "./kind.ts";
 
@@ -55,7 +56,8 @@ export const urls: KindApi = {
     if (body === null) await agentArea(api).deregisterService(ID);
     else {
       const { Name, URL, CheckPath, Interval = "10s", Timeout, Tags, Meta } = body as unknown as UrlBody;
-      const settings = pruned({ url: URL, check_path: CheckPath, check_interval: Interval, check_timeout: Timeout });
+      const path = CheckPath && shownCheckPath(CheckPath);
+      const settings = pruned({ url: URL, check_path: path, check_interval: Interval, check_timeout: Timeout });
       // A stack's IDs are its own, through whichever agent it is applied.
       const send: SendUrl = (service) =>
         api.write("PUT", "agent/service/register", {}, { "prefer-servers": true, "take-over": true }, service);
