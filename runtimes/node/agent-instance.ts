@@ -10,7 +10,7 @@ import type { AgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import { isLoopbackOnly } from "../../src/config/exposed-ports.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
-import { diffReloadable, protectionFault } from "../../src/config/reload.ts";
+import { protectionFault } from "../../src/config/reload.ts";
 import { idleSettingWarnings } from "../../src/config/idle-settings.ts";
 import { exposureWarning, cannotJoinAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
@@ -97,6 +97,8 @@ export interface AgentInstanceOptions {
   starting(config: AgentConfig, advice: string | null): void;
   /** Called before each request to the HTTP and HTTPS ports is handled. */
   noteRequest?: ((request: HttpRequest) => void) | undefined;
+  /** Called after each reload, with its error or null. */
+  reloaded?(fault: string | null): void;
   /** Called when the agent has stopped by itself. The caller must then call `close`. */
   stopped(exitCode: number): void;
 }
@@ -435,6 +437,16 @@ export class AgentInstance {
 
   /** Rereads the configuration. @throws OperationalError if it is invalid; the agent then keeps the old one. */
   #reload(running: RunningAgent): void {
+    try {
+      this.#applyFiles(running);
+    } catch (error) {
+      this.#options.reloaded?.("the configuration was refused: see the log");
+      throw error;
+    }
+    this.#options.reloaded?.(protectionFault(running.agent.pendingProtections));
+  }
+
+  #applyFiles(running: RunningAgent): void {
     running.agent.log.info("Reloading configuration...");
     const read = this.#readConfig();
     if ("errors" in read) {
@@ -460,8 +472,6 @@ export class AgentInstance {
     }
     for (const listener of this.#http) listener.limit(read.config.limits.httpMaxConnsPerClient);
     void this.#grpc?.update(read.config);
-    const fault = protectionFault(diffReloadable(this.#config, read.config), running.agent.encryption.enabled);
-    if (fault !== null) throw new OperationalError("refused", fault);
   }
 
   /** Logs configuration warnings that are new. */

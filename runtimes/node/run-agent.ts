@@ -7,7 +7,7 @@ import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../src/features/setup/
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { OperationalError, refused } from "../../src/types/error.ts";
-import { sendReady, takeNotifySocket } from "../systemd-message.ts";
+import { sendReady, sendStatus, takeNotifySocket } from "../systemd-message.ts";
 import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
@@ -61,7 +61,19 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
       instance?.sink.report({ type: "log", level: "warn", module: "agent", message });
     const late = !isAlone && mayStartAfresh(read.config) ? new LateCluster() : null;
     const noteRequest = late?.noteRequest;
-    const options = { ...configured, runtime, isAlone, tool, backupStore, starting, noteRequest, stopped: end };
+    const reloaded = (fault: string | null): void =>
+      sendStatus(notifySocket, fault === null ? "" : `Reload failed: ${fault}`);
+    const options = {
+      ...configured,
+      runtime,
+      isAlone,
+      tool,
+      backupStore,
+      starting,
+      noteRequest,
+      reloaded,
+      stopped: end,
+    };
     instance = new AgentInstance(options);
     // Watch the memory during startup too. Bun's heap has no limit of its own.
     const checks = [residentWatch(warn, residentUse, read.config.server)];

@@ -6,7 +6,8 @@ import { code, codeList, joinAlike, page, table } from "./markdown.ts";
 const INTRODUCTION = `Write these keys in JSON or HCL files, and pass \`-config-file\` or \`-config-dir\`. A dot means nesting:
 \`ports.http\` is \`ports { http = 8500 }\`. Durations need a unit, as in \`"30s"\`. [Flags](commands.md#agent) override files.
 
-Keys marked under "reload" take effect on \`proconsul reload\`. The others need a restart.`;
+Keys with "yes" under "reload" take effect on \`proconsul reload\`. The others need a restart. Those with "fails" are
+protections: a reload that finds one changed applies the rest, and fails.`;
 
 const SECTIONS = [
   "Identity and addresses",
@@ -84,5 +85,11 @@ function row(path: string, effect: string): string[] {
   ];
   // `service` and `check` are merged into their plurals, and reload with them.
   const reloads = key.reloadable || key.type === "service" || key.type === "check";
-  return [code(path), TYPE_NAMES[key.type] ?? key.type, defaults.join("; "), reloads ? "yes" : "", effect];
+  return [
+    code(path),
+    TYPE_NAMES[key.type] ?? key.type,
+    defaults.join("; "),
+    reloads ? "yes" : key.protects ? "fails" : "",
+    effect,
+  ];
 }

@@ -1,7 +1,7 @@
 // An agent without its HTTP API. It builds its parts, and starts and stops them in order. See DESIGN.md.
 import type { AgentMember } from "../client/types.ts";
 import type { AgentConfig } from "../config/config-types.ts";
-import { diffReloadable, restartWarning } from "../config/reload.ts";
+import { diffReloadable, pendingProtections, protectionFault, restartWarning } from "../config/reload.ts";
 import { WorkQueue } from "../host/work-queue.ts";
 import { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
@@ -238,6 +238,13 @@ export class Agent implements Topology {
     if (warning !== null) this.log.warn(warning);
     this.tokens.reload(config.acl.tokens);
     for (const part of this.#parts) part.reload?.(config);
+    const fault = protectionFault(this.pendingProtections);
+    if (fault !== null) this.log.error("Reloading the configuration failed", { error: fault });
+  }
+
+  /** The protections that the last reload found changed. They keep their old values until a restart. */
+  get pendingProtections(): string[] {
+    return pendingProtections(this.config, this.reloaded, this.encryption.enabled);
   }
 
   /** Fails the readiness probe from now on. Returns until when the agent must still serve. */

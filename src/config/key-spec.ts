@@ -36,6 +36,8 @@ export interface KeySpec {
   support: Support;
   /** True when `reload` and SIGHUP apply a change. */
   reloadable: boolean;
+  /** It needs a restart, and keeps somebody out or keeps data safe. A reload that finds it changed fails. */
+  protects?: true;
   /** The default, as it would be written in a file. Undefined if leaving the key unset has its own meaning. */
   default?: boolean | number | string;
   /** The value under `-dev`, where it differs. */

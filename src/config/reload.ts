@@ -1,8 +1,9 @@
 // Finds the keys that a reload changes. Consul applies some and silently ignores the rest until a restart. We list the
-// rest, so that the agent can warn about them.
+// rest, so that the agent can warn about them, or fail if one is a protection.
 // https://developer.hashicorp.com/consul/docs/fundamentals/config-file#reloadable-configuration
 import type { AgentConfig } from "./config-types.ts";
 import { configKeys } from "./schema.ts";
+import { SettingReader } from "./setting-reader.ts";
 
 export interface ReloadDiff {
   /** Changed keys that a reload applies, sorted. */
@@ -40,17 +41,22 @@ export function restartWarning(diff: ReloadDiff): string | null {
   return `these configuration keys changed, which takes effect only after a restart: ${diff.restart.join(", ")}`;
 }
 
-/** Whoever changes one of these and is told of success would believe in a protection that is not there. */
-const PROTECTIONS =
-  /^(?:acl\.(?:enabled|default_policy)|backup\.(?:to|key_file)|http_config\.(?:block_endpoints|allow_write_http_from)|encrypt)$/;
-
 /**
- * Returns the error of a reload that has left a protection as it was, or null.
+ * Returns the protections whose new values wait for a restart, sorted. Writing down a default changes nothing.
  * @param hasKey `encrypt` then only follows a rotation, which `keyring` has already applied
  */
-export function protectionFault({ restart }: ReloadDiff, hasKey: boolean): string | null {
-  const keys = restart.filter((key) => PROTECTIONS.test(key) && !(key === "encrypt" && hasKey));
-  return keys.length === 0
-    ? null
-    : `a reload cannot change ${keys.join(", ")}: restart the agent. The rest was reloaded`;
+export function pendingProtections(started: AgentConfig, reloaded: AgentConfig, hasKey: boolean): string[] {
+  const before = new SettingReader(configKeys, new Map(started.settings), []);
+  const after = new SettingReader(configKeys, new Map(reloaded.settings), []);
+  return diffReloadable(started, reloaded).restart.filter((path) => {
+    const key = configKeys.get(path);
+    if (key?.protects !== true || (path === "encrypt" && hasKey)) return false;
+    return !isSame(key.valueIn(before), key.valueIn(after));
+  });
+}
+
+/** Whoever changes a protection and is told of success would rely on it. Returns the reload's error, or null. */
+export function protectionFault(pending: readonly string[]): string | null {
+  if (pending.length === 0) return null;
+  return `a reload cannot change ${pending.join(", ")}: restart the agent. The rest was reloaded`;
 }

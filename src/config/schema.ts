@@ -14,7 +14,7 @@ import { NodeRows } from "./settings/node-and-ports.ts";
 import { ServerRows } from "./settings/raft-autopilot-timings.ts";
 import { ServiceRows } from "./settings/services-and-checks.ts";
 import { TlsRows } from "./settings/tls.ts";
-import { type NamedRows, keysOf } from "./settings/row.ts";
+import { type NamedRows, keysOf, type ReadableKey } from "./settings/row.ts";
 
 export type { KeySpec, KeyType, Support } from "./key-spec.ts";
 
@@ -53,7 +53,7 @@ export const agentFields: NamedRows = [
 const keys = keysOf([...agentFields.map(([, row]) => row), ...ignoredRows]);
 
 /** All keys, by path. */
-export const configKeys: ReadonlyMap<string, KeySpec> = new Map(keys.map((key) => [key.path, key]));
+export const configKeys: ReadonlyMap<string, ReadableKey> = new Map(keys.map((key) => [key.path, key]));
 
 /** The paths of all blocks, that is, every dotted prefix of a key. */
 export const configBlocks: ReadonlySet<string> = blocksOf(keys);

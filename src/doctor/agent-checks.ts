@@ -47,6 +47,14 @@ export function idleSettings({ IdleSettings }: AgentFacts): CheckVerdict | null 
   );
 }
 
+/** Protections that a reload could not apply. Null if the agent names none. */
+export function pendingRestart({ PendingProtections }: AgentFacts): CheckVerdict | null {
+  if (PendingProtections === undefined) return null;
+  const Problem = `The configuration has changed ${PendingProtections.join(", ")}, but the agent still runs as before.`;
+  const Remedy = "Restart the agent. Or undo the change, and reload.";
+  return [{ Severity: "critical", Problem, Remedy, Commands: [RESTART] }];
+}
+
 /** A Worker's secrets. Null for any other agent. */
 export function workerSecrets({ WeakSecrets }: AgentFacts): CheckVerdict | null {
   const finding = (name: string): Finding => ({

@@ -9,6 +9,7 @@ import {
   idleSettings,
   lockOut,
   openFiles,
+  pendingRestart,
   ports,
   registrations,
   workerSecrets,
@@ -59,6 +60,7 @@ const ofAgent =
 const CHECKS: Readonly<Record<string, Check>> = {
   ports: ofAgent(ports),
   "worker-secrets": ({ agent }) => (agent instanceof Unknown ? null : workerSecrets(agent)),
+  "pending-restart": ({ agent }) => (agent instanceof Unknown ? null : pendingRestart(agent)),
   "idle-settings": ({ agent }) => (agent instanceof Unknown ? null : idleSettings(agent)),
   "lost-log": lostLogs,
   quotas,
@@ -92,7 +94,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
 };
 
 /** These need no leader. */
-const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files", "overload", "speed"];
+const OWN_CHECKS = ["ports", "pending-restart", "disk", "heap", "certificates", "open-files", "overload", "speed"];
 /** These fail under another datacenter's name, and their remedies would only entrench it. */
 const NAMED_CHECKS = ["agent-token", "dns-token", "registrations", "backup", "recovery-file"];
 const FOLDED = "The finding above must be fixed first";

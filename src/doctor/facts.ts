@@ -204,6 +204,8 @@ export interface AgentFacts {
   Exposure: Exposure | null;
   /** A warning for each setting that would keep somebody out, but has no effect. Absent if there is none. */
   IdleSettings?: string[];
+  /** The protections that a reload found changed, and that wait for a restart. Absent if there is none. */
+  PendingProtections?: string[];
   Tokens: { Agent: TokenState; DNS: TokenState };
   /** The first 100 services and checks that the agent cannot update in the catalog. */
   Unsynced?: { Kind: "service" | "check"; ID: string; Reason: string }[];

@@ -1,6 +1,7 @@
 // Actions on the agent itself: https://developer.hashicorp.com/consul/api-docs/agent
 import { type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { AgentMember } from "../../client/types.ts";
+import { protectionFault } from "../../config/reload.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { seesNode } from "../../endpoint/acl-filter.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -70,7 +71,11 @@ export const agentReload: AgentAction<null, void> = {
   ...LOCAL_WRITE,
   name: "agent.reload",
   needs: writesAgent,
-  run: (agent) => agent.onReload(),
+  run(agent) {
+    agent.onReload();
+    const fault = protectionFault(agent.pendingProtections);
+    if (fault !== null) throw new OperationalError("refused", fault);
+  },
 };
 
 /** Sets one of the agent's own tokens. */

@@ -6,7 +6,8 @@ export const reload: CliCommand = {
   name: "reload",
   synopsis: "Makes the agent reload its configuration",
   help: `The same as sending the agent SIGHUP. Settings that need a restart keep
-their current values.`,
+their current values. If one of them is a protection, such as
+enable_script_checks, the rest is applied and the command fails.`,
   http: "agent",
   async run(call) {
     const { agent } = await call.client();

@@ -3,7 +3,20 @@ import { parseAgeMs } from "../../util/moment.ts";
 import { quote } from "../../util/quote.ts";
 import { auditSinksOf, type RotatedFileOptions } from "../audit.ts";
 import type { RowGroup, SettingRow, RowContext } from "./row.ts";
-import { block, bool, computed, duration, objects, oneOf, reload, secret, shown, string, strings } from "./row.ts";
+import {
+  block,
+  bool,
+  computed,
+  duration,
+  objects,
+  oneOf,
+  protects,
+  reload,
+  secret,
+  shown,
+  string,
+  strings,
+} from "./row.ts";
 
 /** Access control. */
 export class AccessControlRows {
@@ -13,49 +26,55 @@ export class AccessControlRows {
   auditSinks: SettingRow<RotatedFileOptions[]> = computed(auditSinksOf, [
     // ---- Access control
     /** Writes the [audit log](../operating/acl.md#audit-log). */
-    bool("audit.enabled"),
+    bool("audit.enabled", { protects }),
     /** The audit log's files and their rotation. */
-    objects("audit.sink"),
+    objects("audit.sink", { protects }),
   ]);
 }
 
 /** `acl` */
 class AclRows {
   /** Enforces ACLs. */
-  enabled: SettingRow<boolean> = bool("acl.enabled", { default: false, shown: "ACLsEnabled" });
+  enabled: SettingRow<boolean> = bool("acl.enabled", { protects, default: false, shown: "ACLsEnabled" });
   /** The result if no rule matches: `allow` or `deny`. */
   defaultPolicy: SettingRow<"allow" | "deny"> = string("acl.default_policy", {
+    protects,
     default: "allow",
     shown: "ACLResolverSettings.ACLDefaultPolicy",
     map: oneOf(["allow", "deny"], "unexpected ACL default policy value of"),
   });
   /** The result if a token cannot be resolved: `extend-cache`, `async-cache`, `deny` or `allow`. */
   downPolicy: SettingRow<"allow" | "deny" | "extend-cache" | "async-cache"> = string("acl.down_policy", {
+    protects,
     default: "extend-cache",
     shown: "ACLResolverSettings.ACLDownPolicy",
     map: oneOf(["allow", "deny", "extend-cache", "async-cache"], "unexpected ACL down policy value of"),
   });
   /** Shortens `token_ttl` to this time for tokens with policies. */
   policyTtlMs: SettingRow<number> = duration("acl.policy_ttl", {
+    protects,
     default: "30s",
     shown: "ACLResolverSettings.ACLPolicyTTL",
   });
   /** How long an agent [caches a token's rules](../operating/acl.md#client-agents-and-down_policy). */
   tokenTtlMs: SettingRow<number> = duration("acl.token_ttl", {
+    protects,
     default: "30s",
     shown: "ACLResolverSettings.ACLTokenTTL",
   });
   /** Shortens `token_ttl` to this time for tokens with roles. Default: 0, which servers ignore. */
-  roleTtlMs: SettingRow<number> = duration("acl.role_ttl", { shown: "ACLResolverSettings.ACLRoleTTL" });
+  roleTtlMs: SettingRow<number> = duration("acl.role_ttl", { protects, shown: "ACLResolverSettings.ACLRoleTTL" });
   /** Requires `list` access to list keys. */
-  enableKeyListPolicy: SettingRow<boolean> = bool("acl.enable_key_list_policy", { default: false, shown });
+  enableKeyListPolicy: SettingRow<boolean> = bool("acl.enable_key_list_policy", { protects, default: false, shown });
   /** Saves agent tokens that were set over the API. */
   enableTokenPersistence: SettingRow<boolean> = bool("acl.enable_token_persistence", {
+    protects,
     default: false,
     shown: "ACLTokens.EnablePersistence",
   });
   /** Replicates global tokens to this secondary datacenter, and allows local tokens. Default: on after `init`. */
   enableTokenReplication: SettingRow<boolean> = bool("acl.enable_token_replication", {
+    protects,
     unset: (reader) => reader.bool("server") && reader.bool("tls.managed"),
     shown: "ACLTokenReplication",
   });
@@ -66,6 +85,7 @@ class AclRows {
 class TokenRows {
   /** The secret of the first management token. */
   initialManagement: SettingRow<string> = secret("acl.tokens.initial_management", {
+    protects,
     shown: "ACLInitialManagementToken",
   });
   /** The token for requests that have none. */
@@ -94,15 +114,16 @@ class TokenRows {
 /** `journal`: the bounds of a server's journal. */
 class JournalRows {
   /** How long a server keeps its [history](../history.md). "0" turns it off. */
-  keepMs: SettingRow<number> = string("journal.keep", { default: "90d", map: keepMs });
+  keepMs: SettingRow<number> = string("journal.keep", { protects, default: "90d", map: keepMs });
   /** The disk space for the history: 256MB by default, or 16MB with `-dev`. */
   bytesMax: SettingRow<number> = string("journal.max_size", { map: bytesMax });
   /** Prefixes of keys that have no history. */
-  exclude: SettingRow<string[]> = strings("journal.exclude", { map: plainPrefixes });
+  exclude: SettingRow<string[]> = strings("journal.exclude", { protects, map: plainPrefixes });
   /**
    * The access that a token needs to see deleted and overwritten values of a key or config entry: "read" or "write".
    */
   oldValues: SettingRow<"read" | "write"> = string("journal.old_values", {
+    protects,
     default: "write",
     map: oneOf(["read", "write"], 'journal.old_values: use "read" or "write", not'),
   });

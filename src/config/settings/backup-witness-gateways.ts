@@ -7,7 +7,7 @@ import { type RemoteDatacenter, remoteDatacenters } from "../remote-datacenters.
 import { type WitnessConfig, witnessOf } from "../witness.ts";
 import { datacenterOf } from "./node-and-ports.ts";
 import type { SettingRow, RowContext } from "./row.ts";
-import { atLeast, bool, computed, duration, objects, reload, secret, shown, string } from "./row.ts";
+import { atLeast, bool, computed, duration, objects, protects, reload, secret, shown, string } from "./row.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -22,7 +22,7 @@ export class ClusterRows {
   backup: SettingRow<BackupConfig | null> = computed(backupOf, [
     // ---- Backups
     /** The URL of the archive for [continuous backups](../operating/backup.md). Client agents ignore it. */
-    string("backup.to"),
+    string("backup.to", { protects }),
     /** The longest a write waits before the leader sends it to the archive. */
     string("backup.every", { default: "10s" }),
     /** The time between snapshots, and so between backup verifications (proofs). */
@@ -30,9 +30,9 @@ export class ClusterRows {
     /** The retention: how far back a point-in-time restore can go. */
     string("backup.keep", { default: "30d" }),
     /** A file with one key on each line. The first key encrypts new data. A reload reads it again. */
-    string("backup.key_file"),
+    string("backup.key_file", { protects }),
     /** Starts a new archive without a key, so that whoever reads the storage has every value and token. */
-    bool("backup.allow_plaintext"),
+    bool("backup.allow_plaintext", { protects }),
     /** With `off`, the servers do not verify their backups. */
     string("backup.verify", { default: "on" }),
   ]);
@@ -69,7 +69,7 @@ export class ClusterRows {
     /** A management token of that Consul. */
     secret("migration.consul_token"),
     /** The CA certificate for an https address. */
-    string("migration.consul_ca_file"),
+    string("migration.consul_ca_file", { protects }),
     /** How often the leader reads Consul's snapshot. */
     duration("migration.copy_interval", { default: "5m" }),
   ]);
@@ -81,14 +81,16 @@ export class ClusterRows {
   advertiseReconnectTimeoutMs: SettingRow<number> = duration("advertise_reconnect_timeout", { shown });
   // ---- Encryption and TLS
   /** The [shared key](../operating/encryption.md) for traffic between agents. */
-  encrypt: SettingRow<string> = secret("encrypt", { shown: "EncryptKey", map: gossipKey });
+  encrypt: SettingRow<string> = secret("encrypt", { protects, shown: "EncryptKey", map: gossipKey });
   /** Refuses calls that are not encrypted with the key. */
   encryptVerifyIncoming: SettingRow<boolean> = bool("encrypt_verify_incoming", {
+    protects,
     default: true,
     shown: "StaticRuntimeConfig.EncryptVerifyIncoming",
   });
   /** Encrypts outgoing calls with the key. */
   encryptVerifyOutgoing: SettingRow<boolean> = bool("encrypt_verify_outgoing", {
+    protects,
     default: true,
     shown: "StaticRuntimeConfig.EncryptVerifyOutgoing",
   });
@@ -99,7 +101,12 @@ export class ClusterRows {
    */
   trustedNetwork: SettingRow<boolean> = bool("trusted_network", { default: false, reload });
   /** Does not save keys in the data directory. */
-  disableKeyringFile: SettingRow<boolean> = bool("disable_keyring_file", { default: false, dev: true, shown });
+  disableKeyringFile: SettingRow<boolean> = bool("disable_keyring_file", {
+    protects,
+    default: false,
+    dev: true,
+    shown,
+  });
 }
 
 const witness = (context: RowContext) => witnessOf(context.reader, datacenterOf(context));

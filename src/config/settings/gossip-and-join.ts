@@ -2,7 +2,7 @@
 import type { IpNetwork } from "../../util/ip-address.ts";
 import { resolved } from "./node-and-ports.ts";
 import type { RowGroup, SettingRow, RowContext, ValuesOf } from "./row.ts";
-import { block, bool, cidrs, computed, duration, int, onlyIf, shown, strings } from "./row.ts";
+import { block, bool, cidrs, computed, duration, int, onlyIf, protects, shown, strings } from "./row.ts";
 
 /** Serf's default. */
 const RECONNECT_TIMEOUT_MS = 72 * 3_600_000;
@@ -37,7 +37,7 @@ class LanRows {
   advertiseAddress: SettingRow<string> = computed((context) => context.addresses().advertiseAddress);
   port: SettingRow<number> = computed((context) => context.addresses().ports.serfLan);
   /** The networks that members of this pool may be in. Default: all. */
-  allowedCidrs: SettingRow<IpNetwork[]> = cidrs("serf_lan_allowed_cidrs", { shown: "SerfAllowedCIDRsLAN" });
+  allowedCidrs: SettingRow<IpNetwork[]> = cidrs("serf_lan_allowed_cidrs", { protects, shown: "SerfAllowedCIDRsLAN" });
   /** How many members get each round of updates. */
   gossipNodes: SettingRow<number> = int("gossip_lan.gossip_nodes", { default: 3, shown });
   /** How often updates are sent. */
@@ -67,7 +67,7 @@ class WanRows {
   advertiseAddress: SettingRow<string> = computed((context) => context.addresses().advertiseAddressWan);
   port: SettingRow<number> = computed((context) => context.addresses().ports.serfWan);
   /** The networks that members of this pool may be in. Default: all. */
-  allowedCidrs: SettingRow<IpNetwork[]> = cidrs("serf_wan_allowed_cidrs", { shown: "SerfAllowedCIDRsWAN" });
+  allowedCidrs: SettingRow<IpNetwork[]> = cidrs("serf_wan_allowed_cidrs", { protects, shown: "SerfAllowedCIDRsWAN" });
   /** How many members get each round of updates. */
   gossipNodes: SettingRow<number> = int("gossip_wan.gossip_nodes", { default: 3, shown });
   /** How often updates are sent. */

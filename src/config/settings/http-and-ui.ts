@@ -11,6 +11,7 @@ import {
   duration,
   int,
   objects,
+  protects,
   reload,
   shown,
   string,
@@ -25,11 +26,13 @@ export class HttpRows {
   // ---- HTTP and limits
   /** Accepts invalid key names with a warning. */
   disableKvKeyValidation: SettingRow<boolean> = bool("disable_kv_key_validation", {
+    protects,
     default: false,
     shown: "DisableKVKeyValidation",
   });
   /** Allows unprintable characters in paths, except control characters. */
   disableHttpUnprintableCharFilter: SettingRow<boolean> = bool("disable_http_unprintable_char_filter", {
+    protects,
     default: false,
     shown: "DisableHTTPUnprintableCharFilter",
   });
@@ -39,9 +42,10 @@ export class HttpRows {
 
 class HttpConfigRows {
   /** Path prefixes that are refused with 403. */
-  blockEndpoints: SettingRow<string[]> = strings("http_config.block_endpoints", { shown });
+  blockEndpoints: SettingRow<string[]> = strings("http_config.block_endpoints", { protects, shown });
   /** The networks that may write. Default: all. */
   allowWriteHttpFrom: SettingRow<IpNetwork[]> = cidrs("http_config.allow_write_http_from", {
+    protects,
     shown: "AllowWriteHTTPFrom",
   });
   /**
@@ -49,13 +53,17 @@ class HttpConfigRows {
    * [other names are refused](../../SECURITY.md#dns-rebinding-and-browsers) from every address. `["*"]` allows all.
    * Not in Consul.
    */
-  allowedHosts: SettingRow<string[]> = strings("http_config.allowed_hosts", { map: hostNames });
+  allowedHosts: SettingRow<string[]> = strings("http_config.allowed_hosts", { protects, map: hostNames });
   /** Headers added to every reply, for example for [CORS](../client.md#use-it-in-a-browser-cors). */
-  responseHeaders: SettingRow<UserMap> = stringMap("http_config.response_headers", { shown });
+  responseHeaders: SettingRow<UserMap> = stringMap("http_config.response_headers", { protects, shown });
   /** Honours `?cached`. */
   useCache: SettingRow<boolean> = bool("http_config.use_cache", { default: true, shown });
   /** The largest request header. 0 means the built-in limit. */
-  headerBytesMax: SettingRow<number> = int("http_config.max_header_bytes", { default: 0, shown: "HTTPMaxHeaderBytes" });
+  headerBytesMax: SettingRow<number> = int("http_config.max_header_bytes", {
+    protects,
+    default: 0,
+    shown: "HTTPMaxHeaderBytes",
+  });
   /** How long the body of a request may stall, or lag behind 16 kbit/s. */
   readTimeoutMs: SettingRow<number> = duration("http_config.read_timeout", {
     default: "15m",
@@ -82,9 +90,9 @@ class HttpConfigRows {
 class UiRows {
   // ---- Web UI
   /** Serves the web UI. */
-  enabled: SettingRow<boolean> = bool("ui_config.enabled", { default: false, dev: true, shown });
+  enabled: SettingRow<boolean> = bool("ui_config.enabled", { protects, default: false, dev: true, shown });
   /** Hides the web UI's controls that write. It does not restrict the API. */
-  readOnly: SettingRow<boolean> = bool("ui_config.read_only");
+  readOnly: SettingRow<boolean> = bool("ui_config.read_only", { protects });
   /** The path of the web UI. Default: `/ui/`. */
   contentPath: SettingRow<string> = string("ui_config.content_path", { shown, map: betweenSlashes });
   /** The entry `service` links each service in the web UI to a dashboard. */

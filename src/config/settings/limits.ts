@@ -1,6 +1,6 @@
 // The rows of limits on sizes, rates and waits.
 import type { RowGroup, SettingRow, RowContext } from "./row.ts";
-import { block, computed, duration, int, oneOf, rate, reload, shown, string } from "./row.ts";
+import { block, computed, duration, int, oneOf, protects, rate, reload, shown, string } from "./row.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -15,9 +15,14 @@ export class LimitRows {
   limits: RowGroup<LimitsBlockRows> = block(new LimitsBlockRows());
   // ---- HTTP and limits
   /** The largest value, in bytes. */
-  kvMaxValueBytes: SettingRow<number> = int("limits.kv_max_value_size", { default: 524_288, shown: "KVMaxValueSize" });
+  kvMaxValueBytes: SettingRow<number> = int("limits.kv_max_value_size", {
+    protects,
+    default: 524_288,
+    shown: "KVMaxValueSize",
+  });
   /** Limits transactions. A body may be twice this size or twice `kv_max_value_size`, whichever is more. */
   txnMaxRequestBytes: SettingRow<number> = int("limits.txn_max_req_len", {
+    protects,
     default: 524_288,
     shown: "TxnMaxReqLen",
     // A transaction must be able to write the largest value.
@@ -51,9 +56,13 @@ class LimitsBlockRows {
     shown: "HTTPMaxConnsPerClient",
   });
   /** The most connections to the server port from one address. The group's servers are exempt. Default: no limit. */
-  rpcMaxConnsPerClient: SettingRow<number> = int("limits.rpc_max_conns_per_client", { shown: "RPCMaxConnsPerClient" });
+  rpcMaxConnsPerClient: SettingRow<number> = int("limits.rpc_max_conns_per_client", {
+    protects,
+    shown: "RPCMaxConnsPerClient",
+  });
   /** The largest service or check request to the agent, in bytes. */
   httpRequestBytesMax: SettingRow<number> = int("limits.http_max_request_body_size", {
+    protects,
     default: 524_288,
     map: checkSizes,
   });

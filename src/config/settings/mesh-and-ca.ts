@@ -14,6 +14,7 @@ import {
   object,
   objects,
   oneOf,
+  protects,
   reload,
   secret,
   shown,
@@ -35,6 +36,7 @@ export class MeshRows {
   // ---- Certificate authority and intentions
   /** The result if no [intention](../intentions.md) matches. Default: `acl.default_policy`. */
   defaultIntentionPolicy: SettingRow<string> = string("default_intention_policy", {
+    protects,
     shown,
     map: oneOf(["", "allow", "deny"], 'default_intention_policy must be "allow" or "deny", not'),
   });
@@ -44,7 +46,10 @@ export class MeshRows {
   // ---- Servers
   // Plain data, which the config entry endpoint interprets.
   /** Config entries that the primary creates if they are missing. */
-  configEntries: SettingRow<RawObject[]> = objects("config_entries.bootstrap", { shown: "ConfigEntryBootstrap" });
+  configEntries: SettingRow<RawObject[]> = objects("config_entries.bootstrap", {
+    protects,
+    shown: "ConfigEntryBootstrap",
+  });
   // ---- Other datacenters
   // Not in Consul.
   /** [Key prefixes to replicate](../operating/replication.md#kv-replication) from other datacenters. */
@@ -58,6 +63,7 @@ class ConnectRows {
   // ---- Certificate authority and intentions
   /** Enables the service CA and intentions. */
   enabled: SettingRow<boolean> = bool("connect.enabled", {
+    protects,
     dev: true,
     shown,
     map: (isOn, context) => isOn || allowsEnrolment(context),
@@ -83,7 +89,7 @@ class ConnectRows {
   });
   // Not in Consul, which stores the key in the clear. The first secret encrypts. Without any, the servers make one.
   /** Secrets that encrypt the CA's private key in the store. */
-  caSecrets: SettingRow<string[]> = strings("connect.ca_secrets");
+  caSecrets: SettingRow<string[]> = strings("connect.ca_secrets", { protects });
 }
 
 /** `auto_encrypt` and `auto_config`, by which client agents get certificates and settings from the servers. */
@@ -91,12 +97,12 @@ class EnrolmentRows {
   /** How this client agent gets its first certificate. Null if it asks for none. */
   mode: SettingRow<"auto_encrypt" | "auto_config" | null> = computed(mode, [
     /** Gets this client agent's [certificate](../operating/certificates.md) from the servers. */
-    bool("auto_encrypt.tls", { shown: "AutoEncryptTLS" }),
+    bool("auto_encrypt.tls", { protects, shown: "AutoEncryptTLS" }),
     /** Gets this client agent's certificate, token and settings from the servers. */
-    bool("auto_config.enabled", { shown: "AutoConfig.Enabled" }),
+    bool("auto_config.enabled", { protects, shown: "AutoConfig.Enabled" }),
   ]);
   /** Lets this server issue certificates to client agents. */
-  allowsAutoEncrypt: SettingRow<boolean> = bool("auto_encrypt.allow_tls", { shown: "AutoEncryptAllowTLS" });
+  allowsAutoEncrypt: SettingRow<boolean> = bool("auto_encrypt.allow_tls", { protects, shown: "AutoEncryptAllowTLS" });
   dnsNames: SettingRow<string[]> = computed(moreNames("dns"), [
     /** More names or addresses for the certificate. */
     strings("auto_encrypt.dns_san", { shown: "AutoEncryptDNSSAN" }),
@@ -118,25 +124,25 @@ class EnrolmentRows {
   /** Null if this server accepts no intro tokens. */
   authorization: SettingRow<Authorization | null> = computed(authorization, [
     /** Lets this server answer `auto_config` requests. */
-    bool("auto_config.authorization.enabled"),
+    bool("auto_config.authorization.enabled", { protects }),
     /** Where to find the keys that sign JWTs. */
-    string("auto_config.authorization.static.{oidc_discovery,jwks}_url"),
+    string("auto_config.authorization.static.{oidc_discovery,jwks}_url", { protects }),
     /** The CA certificate for that URL, in PEM. */
-    string("auto_config.authorization.static.{oidc_discovery,jwks}_ca_cert"),
+    string("auto_config.authorization.static.{oidc_discovery,jwks}_ca_cert", { protects }),
     /** The public keys that sign JWTs, in PEM. */
-    strings("auto_config.authorization.static.jwt_validation_pub_keys"),
+    strings("auto_config.authorization.static.jwt_validation_pub_keys", { protects }),
     /** The signature algorithms allowed. */
-    strings("auto_config.authorization.static.jwt_supported_algs"),
+    strings("auto_config.authorization.static.jwt_supported_algs", { protects }),
     /** The required `iss` claim. */
-    string("auto_config.authorization.static.bound_issuer"),
+    string("auto_config.authorization.static.bound_issuer", { protects }),
     /** The accepted `aud` claims. */
-    strings("auto_config.authorization.static.bound_audiences"),
+    strings("auto_config.authorization.static.bound_audiences", { protects }),
     /** Names the claims that assertions can use. */
-    stringMap("auto_config.authorization.static.{,list_}claim_mappings"),
+    stringMap("auto_config.authorization.static.{,list_}claim_mappings", { protects }),
     /** Filter expressions that the claims must satisfy. */
-    strings("auto_config.authorization.static.claim_assertions"),
+    strings("auto_config.authorization.static.claim_assertions", { protects }),
     /** A tolerance for checking the JWT's times. */
-    duration("auto_config.authorization.static.{expiration,not_before,clock_skew}_leeway"),
+    duration("auto_config.authorization.static.{expiration,not_before,clock_skew}_leeway", { protects }),
   ]);
 }
 

@@ -4,7 +4,7 @@ import { isUuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import type { AgentAddresses } from "../agent-addresses.ts";
 import type { RowGroup, SettingRow, RowContext } from "./row.ts";
-import { block, bool, computed, port, reload, shown, string, stringMap } from "./row.ts";
+import { block, bool, computed, port, protects, reload, shown, string, stringMap } from "./row.ts";
 
 /** Identity and addresses. */
 export class NodeRows {
@@ -31,6 +31,7 @@ export class NodeRows {
   ports: RowGroup<PortRows> = block(new PortRows());
   /** The listening address for other agents. */
   bindAddress: SettingRow<string> = string("bind_addr", {
+    protects,
     default: "0.0.0.0",
     dev: "127.0.0.1",
     shown: "BindAddr",
@@ -38,6 +39,7 @@ export class NodeRows {
   });
   /** The listening addresses for HTTP, DNS and gRPC, separated by spaces. */
   clientAddresses: SettingRow<string[]> = string("client_addr", {
+    protects,
     default: "127.0.0.1",
     shown: "ClientAddrs",
     map: resolved("clientAddresses"),
@@ -62,13 +64,13 @@ export class NodeRows {
   /** Listen addresses for clients. A list is empty if its port is disabled. */
   addresses: SettingRow<AgentAddresses["addresses"]> = computed(listenAddresses, [
     /** Overrides `bind_addr` for this gossip pool. */
-    string("serf_{lan,wan}"),
+    string("serf_{lan,wan}", { protects }),
     /** Sets the matching tagged address of the node, such as `lan_ipv4` or `wan_ipv6`. */
     string("advertise_addr_{ipv4,ipv6,wan_ipv4,wan_ipv6}"),
     /** Overrides `client_addr` for this listener. */
-    string("addresses.{dns,dns_tls}"),
+    string("addresses.{dns,dns_tls}", { protects }),
     /** Overrides `client_addr` for this listener. `unix://<path>` is a Unix socket. */
-    string("addresses.{http,https,grpc,grpc_tls}"),
+    string("addresses.{http,https,grpc,grpc_tls}", { protects }),
   ]);
   /** Returns `wan` addresses in answers about other datacenters. */
   translateWanAddrs: SettingRow<boolean> = bool("translate_wan_addrs", { default: false, shown: "TranslateWANAddrs" });
@@ -87,17 +89,20 @@ export class NodeRows {
 
 class PortRows {
   /** The port for [xDS](../operating/xds.md) with TLS. Default: 8503 on a server that has a certificate. */
-  grpcTls: SettingRow<number> = port("ports.grpc_tls", { unset: (reader) => (reader.bool("server") ? 8503 : -1) });
+  grpcTls: SettingRow<number> = port("ports.grpc_tls", {
+    protects,
+    unset: (reader) => (reader.bool("server") ? 8503 : -1),
+  });
   /** The port of this listener. -1 disables it. */
-  dns: SettingRow<number> = port("ports.dns", { default: 8600, shown: "DNSPort" });
+  dns: SettingRow<number> = port("ports.dns", { protects, default: 8600, shown: "DNSPort" });
   /** The port of this listener. -1 disables it. */
-  http: SettingRow<number> = port("ports.http", { default: 8500, shown: "HTTPPort" });
+  http: SettingRow<number> = port("ports.http", { protects, default: 8500, shown: "HTTPPort" });
   /** The port of this listener. -1 disables it. */
-  https: SettingRow<number> = port("ports.https", { default: -1, shown: "HTTPSPort" });
+  https: SettingRow<number> = port("ports.https", { protects, default: -1, shown: "HTTPSPort" });
   /** The port for [xDS](../operating/xds.md) without TLS. -1 disables it. */
-  grpc: SettingRow<number> = port("ports.grpc", { default: -1, dev: 8502 });
+  grpc: SettingRow<number> = port("ports.grpc", { protects, default: -1, dev: 8502 });
   /** The port for DNS over TLS. -1 disables it. */
-  dnsTls: SettingRow<number> = port("ports.dns_tls", { default: -1 });
+  dnsTls: SettingRow<number> = port("ports.dns_tls", { protects, default: -1 });
   /** The port for Raft and forwarded requests. */
   server: SettingRow<number> = port("ports.server", { default: 8300, shown: "ServerPort" });
   /** The LAN gossip port. With -1, a client agent polls a server instead. */
@@ -106,7 +111,7 @@ class PortRows {
   serfWan: SettingRow<number> = port("ports.serf_wan", { default: 8302, shown: "SerfPortWAN" });
   // ---- Other datacenters
   /** The port of this server's gateway. -1 disables it. */
-  gateway: SettingRow<number> = port("ports.gateway", { default: -1 });
+  gateway: SettingRow<number> = port("ports.gateway", { protects, default: -1 });
   // ---- Identity and addresses
   /** The range of ports assigned to sidecar definitions. */
   sidecarMin: SettingRow<number> = port("ports.sidecar_min_port", { default: 21_000, shown: "ConnectSidecarMinPort" });
@@ -120,11 +125,11 @@ class PortRows {
 
 class UnixSocketRows {
   /** The owner of the agent's Unix sockets, as a name or an ID. */
-  user: SettingRow<string> = string("unix_sockets.user", { shown });
+  user: SettingRow<string> = string("unix_sockets.user", { protects, shown });
   /** The owner of the agent's Unix sockets, as a name or an ID. */
-  group: SettingRow<string> = string("unix_sockets.group", { shown });
+  group: SettingRow<string> = string("unix_sockets.group", { protects, shown });
   /** Their permission bits, in octal. */
-  mode: SettingRow<string> = string("unix_sockets.mode", { shown });
+  mode: SettingRow<string> = string("unix_sockets.mode", { protects, shown });
 }
 
 /** The name of this agent's datacenter. */

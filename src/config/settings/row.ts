@@ -25,7 +25,12 @@ export type DebugFormat = "plain" | "duration" | "rate" | "cidrs" | "masked" | "
 /** A field of the configuration, a key of the files, or both. */
 export interface SettingRow<T = unknown> {
   read(context: RowContext): T;
-  key?: { path: string; type: KeyType; options: KeyOptions; read(reader: SettingReader, path: string): unknown };
+  key?: {
+    path: string;
+    type: KeyType;
+    options: KeyOptions & { unset?(reader: SettingReader): unknown };
+    read(reader: SettingReader, path: string): unknown;
+  };
   shown?: true | string | undefined;
   form?: DebugFormat;
   /** The keys that `read` computes the field from. They have no fields of their own. */
@@ -55,6 +60,15 @@ interface Options<Given, T> extends KeyOptions {
 /** Makes a key's row. In a row without a field, `{a,b}` in the path stands for each alternative, as in a shell. */
 type KeyRow<Given> = <T = Given>(path: string, options?: Options<Given, T>) => SettingRow<NoInfer<T>>;
 
+function valueOf<Given>(
+  reader: SettingReader,
+  path: string,
+  read: (reader: SettingReader, path: string) => Given,
+  unset: ((reader: SettingReader) => Given) | undefined,
+): Given {
+  return unset === undefined || reader.has(path) ? read(reader, path) : unset(reader);
+}
+
 function kind<Given>(
   type: KeyType,
   read: (reader: SettingReader, path: string) => Given,
@@ -65,8 +79,7 @@ function kind<Given>(
     shown: options.shown,
     form: options.form ?? form ?? "plain",
     read(context) {
-      const { reader } = context;
-      const given = options.unset === undefined || reader.has(path) ? read(reader, path) : options.unset(reader);
+      const given = valueOf(context.reader, path, read, options.unset);
       return options.map === undefined ? (given as unknown as T) : options.map(given, context, path);
     },
   });
@@ -105,6 +118,8 @@ export const key = (path: string, type: KeyType, options?: KeyOptions): SettingR
 export const reload = true;
 /** See `reload`. */
 export const shown = true;
+/** See `reload`. */
+export const protects = true;
 
 /** A `map` that refuses a duration below `leastMs`. */
 export const atLeast =
@@ -145,14 +160,34 @@ export function readFields(fields: NamedRows, context: RowContext, values: Recor
   return { ...values };
 }
 
+/** A key that can be read by itself. */
+export interface ReadableKey extends KeySpec {
+  /** Its value or its default, before the row's `map`. */
+  valueIn(reader: SettingReader): unknown;
+}
+
 /** Returns the keys of the rows, with those of their blocks and sources. */
-export function keysOf(rows: readonly SettingRow[], keys: KeySpec[] = []): KeySpec[] {
+export function keysOf(rows: readonly SettingRow[], keys: ReadableKey[] = []): ReadableKey[] {
   for (const row of rows) {
     if (row.key !== undefined) {
-      const { type, options } = row.key;
+      const { type, read, options } = row.key;
       const { support = "supported", reload = false, default: value, dev, replacedBy, durations } = options;
-      for (const path of expand(row.key.path))
-        keys.push({ path, type, support, reloadable: reload, default: value, dev, replacedBy, durations });
+      const { protects, unset } = options;
+      for (const path of expand(row.key.path)) {
+        const valueIn = (reader: SettingReader): unknown => valueOf(reader, path, read, unset);
+        keys.push({
+          path,
+          type,
+          support,
+          reloadable: reload,
+          protects,
+          default: value,
+          dev,
+          replacedBy,
+          durations,
+          valueIn,
+        });
+      }
     }
     const inner = row.block?.fields.map(([, each]) => each) ?? row.sources;
     if (inner !== undefined) keysOf(inner, keys);

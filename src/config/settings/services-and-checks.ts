@@ -3,7 +3,7 @@ import type { ParsedCheck } from "../definitions/check-definition.ts";
 import { checksOf, servicesOf, watchesOf } from "../definitions/definitions.ts";
 import type { ServiceDefinition } from "../definitions/service-definition.ts";
 import type { WatchDefinition } from "../definitions/watch-definition.ts";
-import { bool, computed, duration, int, key, objects, reload, type SettingRow, shown } from "./row.ts";
+import { bool, computed, duration, int, key, objects, protects, reload, type SettingRow, shown } from "./row.ts";
 
 /** Services, checks, watches and sessions. */
 export class ServiceRows {
@@ -35,16 +35,18 @@ export class ServiceRows {
   discardCheckOutput: SettingRow<boolean> = bool("discard_check_output", { default: false, reload, shown });
   /** Allows script checks from files and the API. Anyone who can register a check can then run programs. */
   enableScriptChecks: SettingRow<boolean> = bool("enable_script_checks", {
+    protects,
     default: false,
     shown: "EnableRemoteScriptChecks",
   });
   /** Allows script checks from files only. */
   enableLocalScriptChecks: SettingRow<boolean> = bool("enable_local_script_checks", {
+    protects,
     shown,
     unset: (reader) => reader.bool("enable_script_checks"),
   });
   /** If false, the agent runs the commands of [`exec`](../../SECURITY.md#remote-execution). */
-  disableRemoteExec: SettingRow<boolean> = bool("disable_remote_exec", { default: true, shown });
+  disableRemoteExec: SettingRow<boolean> = bool("disable_remote_exec", { protects, default: true, shown });
   // ---- Servers
   /** The shortest session TTL allowed, unless it is strict. Default: 10 seconds. */
   sessionTtlMinMs: SettingRow<number> = duration("session_ttl_min", {

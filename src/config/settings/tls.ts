@@ -2,13 +2,14 @@
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/tls
 import type { SettingReader } from "../setting-reader.ts";
 import {
-  type RowGroup,
   block,
   bool,
   computed,
+  protects,
   reload,
-  type SettingRow,
   type RowContext,
+  type RowGroup,
+  type SettingRow,
   shown,
   string,
   strings,
@@ -48,7 +49,7 @@ export class TlsRows {
   tls: RowGroup<TlsBlockRows> = block(new TlsBlockRows());
   // ---- Encryption and TLS
   /** The name that checks expect in certificates, with `enable_agent_tls_for_checks`. */
-  serverName: SettingRow<string> = string("server_name", { shown });
+  serverName: SettingRow<string> = string("server_name", { protects, shown });
 }
 
 class TlsBlockRows {
@@ -99,14 +100,16 @@ class TlsBlockRows {
   /** Requires TLS and a certificate for gossip, in both directions. */
   verifyGossip: SettingRow<boolean> = bool("tls.internal_rpc.verify_gossip", { reload });
   /** Uses the keys that [`init`](../operating/init.md) created, and renews the agent's certificate. */
-  isManaged: SettingRow<boolean> = bool("tls.managed");
+  isManaged: SettingRow<boolean> = bool("tls.managed", { protects });
   /** [More DNS names](../operating/init.md#your-own-dns-names) for the certificate of a server from `init`. */
   serverDnsNames: SettingRow<string[]> = strings("tls.server_dns_names", {
+    protects,
     map: (names) => names.map((name) => name.toLowerCase().replace(/\.$/, "")),
   });
   // ---- Services, checks and watches
   /** Uses the agent's certificate and CA for checks. */
   forChecks: SettingRow<boolean> = bool("enable_agent_tls_for_checks", {
+    protects,
     default: false,
     shown: "EnableAgentTLSForChecks",
   });

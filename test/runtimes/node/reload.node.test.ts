@@ -1,10 +1,11 @@
 // SIGHUP reloads the configuration. If it is invalid, the agent logs the errors and keeps running.
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
-import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { childEnvironment, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
 test(
   "a reload with invalid files keeps the agent running, and logs each warning once",
@@ -60,6 +61,39 @@ test("a reload that leaves a protection off is no success, but applies the rest"
   assert.match(await reload({ http_config: { block_endpoints: ["/v1/kv"] } }), /^500 .+block_endpoints/);
   assert.equal(await reload({ max_query_time: "1m" }), "200 ");
 });
+
+for (const way of ["the command", "SIGHUP", "auto_reload_config"])
+  test(`a reload by ${way} fails for a protection, and doctor reports it`, { timeout: HUNG_MS }, async (t) => {
+    const config = { enable_script_checks: true, auto_reload_config: way === "auto_reload_config" };
+    const agent = await startAgentProcess(toolCommand("node"), { config });
+    t.after(() => agent.stop());
+    const [program, ...words] = toolCommand("node");
+    const run = (...more: string[]) =>
+      spawnSync(program!, [...words, ...more, `-http-addr=${agent.base}`], {
+        encoding: "utf8",
+        env: childEnvironment(),
+      });
+    const write = (more: object) =>
+      writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ ...config, ...more }));
+    const findings = (): { Problem: string }[] =>
+      JSON.parse(run("doctor", "-format=json").stdout).Findings.filter(
+        ({ Check }: { Check: string }) => Check === "pending-restart",
+      );
+    const names = "default_intention_policy, enable_script_checks, journal.exclude";
+    write({ enable_script_checks: false, default_intention_policy: "deny", journal: { exclude: ["secret/"] } });
+    if (way === "SIGHUP") process.kill(agent.pid as number, "SIGHUP");
+    if (way === "the command") {
+      const { status, stderr } = run("reload");
+      assert.equal(status, 1);
+      assert.ok(stderr.includes(`cannot change ${names}: restart`), stderr);
+    }
+    const error = new RegExp(`\\[ERROR\\].*Reloading the configuration failed.*cannot change ${names}: restart`);
+    await eventually(agent.log, () => error.test(agent.log()));
+    assert.ok(findings()[0]?.Problem.includes(names));
+    write({});
+    assert.equal(run("reload").status, 0);
+    assert.deepEqual(findings(), []);
+  });
 
 test("a reload applies a new connection limit per client", { timeout: HUNG_MS }, async () => {
   const agent = await startAgentProcess(toolCommand("node"));

@@ -175,6 +175,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const LockOut = followers.get(agent)?.facts();
     // A Worker's settings are not its owner's words.
     const idle = isWorker ? [] : idleSettingWarnings(config);
+    const { pendingProtections } = agent;
     return {
       Node: config.nodeName,
       Datacenter: config.datacenter,
@@ -189,6 +190,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       ...(platform.weakSecrets && { WeakSecrets: [...platform.weakSecrets] }),
       Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
       ...(idle.length > 0 && { IdleSettings: idle }),
+      ...(pendingProtections.length > 0 && { PendingProtections: pendingProtections }),
       Tokens: { Agent: own, DNS: dns },
       ...(Unsynced === null ? { NotLoaded: true } : { Unsynced }),
       Certificates: (platform.tls?.expiries() ?? []).map(({ kind, file, expiresAtMs }) => ({

@@ -2,7 +2,7 @@
 # messages only from its main process, and prints them. It stops the service when stdin closes.
 #
 #   python3 service-manager.py <socket> <address to ask when the service is ready> <program> [argument …]
-import json, os, signal, socket, struct, sys, urllib.request
+import json, os, select, signal, socket, struct, sys, urllib.request
 
 WAIT_S = 60
 
@@ -41,8 +41,9 @@ while not ready:
         with urllib.request.urlopen(address) as answer:
             say(ready=True, main=main, status=answer.status)
 
-# This also happens if the test has died.
-sys.stdin.read()
+# Stdin also closes if the test has died.
+while sys.stdin not in select.select([sys.stdin, messages], [], [])[0]:
+    say(message=messages.recv(4096).decode())
 os.kill(main, signal.SIGTERM)
 _, status = os.waitpid(main, 0)
 say(ended=os.waitstatus_to_exitcode(status))

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, test } from "node:test";
@@ -24,11 +25,14 @@ async function agentWords(): Promise<{ http: string; words: string[] }> {
 describe("systemd", { concurrency: 2 }, () => {
   for (const runtime of RUNTIMES)
     for (const kind of ["a file", "an abstract name"])
-      test(`systemd: on ${runtime}, the main process notifies ${kind} when the API is ready`, { skip }, async () => {
+      test(`systemd: on ${runtime}, the main process notifies ${kind} of its start and reloads`, { skip }, async () => {
         const folder = temporaryDir();
         const socket = kind === "a file" ? join(folder.path, "notify") : `@${folder.path}/notify`;
         const { http, words } = await agentWords();
         const address = `${http}/v1/agent/self`;
+        const file = join(folder.path, "agent.json");
+        writeFileSync(file, "{}");
+        words.push(`-config-file=${file}`);
         const child = spawn("python3", [manager, socket, address, ...toolCommand(runtime), ...words], {
           env: childEnvironment(),
         });
@@ -44,6 +48,16 @@ describe("systemd", { concurrency: 2 }, () => {
           const { main, ...ready } = said[0] as { main: number };
           assert.deepEqual(ready, { ready: true, status: 200 });
           assert.match(JSON.stringify(await (await fetch(address)).json()), /"Config"/);
+          for (const [text, status] of [
+            ['{ "default_intention_policy": "deny" }', /^STATUS=Reload failed: .+ default_intention_policy: restart/],
+            ["{", /^STATUS=Reload failed: the configuration was refused/],
+            ["{}", /^STATUS=$/],
+          ] as const) {
+            writeFileSync(file, text);
+            process.kill(main, "SIGHUP");
+            await eventually("it tells how the reload went", () => said.length > 1);
+            assert.match(String(said.pop()!.message), status);
+          }
           child.stdin.end();
           await closed;
           assert.deepEqual(said.slice(1), [{ ended: 0 }]);
