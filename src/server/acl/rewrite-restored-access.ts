@@ -2,8 +2,8 @@
 // Only the leader does this. The log gets an ordinary snapshot, which all servers apply alike, and there
 // is no moment at which the snapshot's own access counts.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
-import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";
-import { decode, encode } from "../../codec/value.ts";
+import { FrameReader } from "../../codec/snapshot-frame.ts";
+import { decode } from "../../codec/value.ts";
 import { pacer, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
 import {
@@ -29,9 +29,6 @@ import { OperationalError } from "../../types/error.ts";
 import type { AccessReport } from "../../types/restore-access.ts";
 import { type Chunks, slicesOf } from "../../util/chunks.ts";
 import type { AccessHold } from "./access-hold.ts";
-
-/** The records in one frame of the rewritten end. */
-const FRAME_RECORDS = 256;
 
 type Header = Extract<SnapshotRecord, { table: "header" }>;
 type End = Extract<SnapshotRecord, { table: "end" }>;
@@ -169,19 +166,6 @@ export async function* batchesOf(
     await pace(slice.length);
   }
   reader.finish();
-}
-
-/** The bytes of a snapshot that has been validated, rewritten. */
-export async function* rewritten(timers: Timers, snapshot: Chunks, rewrite: AccessRewrite): AsyncGenerator<Uint8Array> {
-  const writer = new FrameWriter();
-  for await (const [frame, batch, from] of batchesOf(timers, snapshot, new FrameReader(true))) {
-    const kept = batch.map((record, at) => (at < from ? record : rewrite.take(record)));
-    if (kept.every((record, at) => record === batch[at])) yield writer.push(frame);
-    else if (kept.some((record) => record !== null)) yield writer.push(encode(kept.filter((each) => each !== null)));
-  }
-  const last = await rewrite.finish();
-  for (let at = 0; at < last.length; at += FRAME_RECORDS) yield writer.push(encode(last.slice(at, at + FRAME_RECORDS)));
-  yield writer.finish();
 }
 
 /** Says what a restore of the snapshot would do to access. @throws OperationalError if it is damaged. */

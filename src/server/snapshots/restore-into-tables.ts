@@ -10,6 +10,7 @@ import type { StateStorage } from "../../state/storage/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Chunks, slicesOf } from "../../util/chunks.ts";
 import type { AccessRewrite } from "../acl/rewrite-restored-access.ts";
+import { withMargin } from "./index-margin.ts";
 import { SnapshotDecoder } from "./snapshot-store.ts";
 
 const MIB = 1024 * 1024;
@@ -67,7 +68,7 @@ export async function streamIntoTables(
         "Worker has for them. Restore it to servers on machines.",
     );
   }, storage);
-  if (rewrite !== undefined) decoder.rewrite = (record) => rewrite.take(record);
+  decoder.rewrite = (record) => (rewrite === undefined ? withMargin(record) : rewrite.take(withMargin(record)));
   for await (const slice of unlessSilent(timers, slicesOf(snapshot, TURN_BYTES))) {
     if ((frameBytes += slice.length) > FRAME_BYTES_MAX)
       throw tooLarge(

@@ -9,7 +9,7 @@ import type { Author, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Chunks, gathered, type Parts, partsOf, slicesOf } from "../../util/chunks.ts";
-import { type AccessRewrite, rewritten } from "../acl/rewrite-restored-access.ts";
+import type { AccessRewrite } from "../acl/rewrite-restored-access.ts";
 import type { StoredState } from "../stored-state.ts";
 import {
   borrowValue,
@@ -21,6 +21,7 @@ import {
   type PresentKeys,
   restoreCost,
 } from "./restore-memory.ts";
+import { rewritten } from "./rewrite-for-log.ts";
 import { SnapshotDecoder, validateSnapshot } from "./snapshot-store.ts";
 
 /** One entry of a restore: the snapshot's bytes from `offset` on. An empty part cancels the restore. */
@@ -162,7 +163,7 @@ export class RestoreWriter {
         });
         this.#needFormat(formatVersion);
         const partBytes = bytes.length / records < LARGE_RECORD_BYTES ? PART_BYTES : LARGE_PART_BYTES;
-        const logged = rewrite ? rewritten(timers, whole(bytes), rewrite) : whole(bytes);
+        const logged = rewritten(timers, whole(bytes), rewrite);
         await this.#writeParts(savesMemory ? partsByFrame(logged) : partsOf(logged, partBytes), by, rewrite);
       } else
         await stored.stage(

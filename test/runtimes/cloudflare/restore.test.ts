@@ -67,6 +67,15 @@ async function assertWhole(agent: TestAgent): Promise<void> {
   assert.equal((await agent.fetch("PUT", "/v1/snapshot", bytes)).status, 200);
 }
 
+test("a restore into an object continues a million above the snapshot's index, also after a restart", async () => {
+  const { agent, storage } = await withOldKey();
+  assert.equal(await upload(agent, file), "200");
+  await started.pop()!.stop();
+  const again = await start(storage);
+  await again.fetch("PUT", "/v1/kv/new", "value");
+  assert.ok(JSON.parse((await again.fetch("GET", "/v1/kv/new")).text)[0].ModifyIndex > store.lastIndex + 1_000_000);
+});
+
 test("Worker: a restore stages rows outside the Raft log while reads see the old state", async () => {
   const { agent, storage } = await withOldKey();
   let heldMax = 0;
@@ -103,7 +112,7 @@ test("Worker: a restore keeps the history, and can be undone", async () => {
   const { agent } = await withOldKey();
   const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
   assert.equal(await upload(agent, file), "200");
-  const { lastIndex } = store;
+  const lastIndex = store.lastIndex + 1_000_000;
   assert.equal((await agent.fetch("GET", `/v1/kv/old?raw&at=${before}`)).text, "value");
   const undone = await agent.fetch("PUT", `/v1/history/undo/restore?of=${lastIndex}&cas=${lastIndex + 100}`);
   assert.deepEqual([undone.text.trim(), keysOf(agent)], ["true", ["old"]]);

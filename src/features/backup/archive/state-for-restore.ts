@@ -2,14 +2,13 @@
 import { FrameWriter } from "../../../codec/snapshot-frame.ts";
 import { encode } from "../../../codec/value.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";
+import { INDEX_MARGIN } from "../../../server/snapshots/index-margin.ts";
 import type { StateSnapshot } from "../../../state/snapshot.ts";
 import { concat } from "../../../util/bytes.ts";
 import type { Archive } from "./archive-and-encryption.ts";
 import { ArchiveDamaged, asDamage } from "./format.ts";
 import { endOf, type ArchiveSurvey } from "./list-contents.ts";
 
-/** Clients may hold indexes of writes that the archive lacks. If one were used again, an old CAS could succeed. */
-export const INDEX_MARGIN = 1_000_000;
 const FRAME_BYTES = 256 * 1024;
 
 /** The index at which a restored datacenter continues: well above every index in the archive. */
