@@ -179,13 +179,13 @@ export class Gossip {
         if (message.target !== core.name) {
           return this.#refuse(id, "wrong-target", `this is '${core.name}', not '${message.target}'`);
         }
-        onUpdates(core, message.updates);
+        onUpdates(core, message);
         return this.#acknowledge(id, message.from, message.received);
       case "rumours":
-        onUpdates(core, message.updates);
+        onUpdates(core, message);
         return this.#acknowledge(id, message.from, 0);
       case "indirect-ping":
-        onUpdates(core, message.updates);
+        onUpdates(core, message);
         return onIndirectPing(core, id, message);
       case "push-pull":
         return onPushPull(core, id, message);
@@ -224,7 +224,7 @@ export class Gossip {
     core.calls.delete(id);
     if (message.type === "refused") core.queue.fail(call.items);
     else core.queue.acknowledge(call.items, core.retransmitLimit);
-    if (message.type === "ack" || message.type === "nack") this.#hear(message.updates);
+    if (message.type === "ack" || message.type === "nack") this.#hear(message);
     this.#answered(call, message, null);
     if (call.purpose.type === "probe" && message.type === "ack") this.#measure(call, message, rttMs);
   }
@@ -239,9 +239,9 @@ export class Gossip {
   }
 
   /** Applies the updates in a reply. */
-  #hear(updates: readonly Update[]): void {
+  #hear(reply: { from: string; updates: readonly Update[] }): void {
     this.#core.isHearing = true;
-    onUpdates(this.#core, updates);
+    onUpdates(this.#core, reply);
     this.#core.isHearing = false;
   }
 

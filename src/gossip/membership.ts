@@ -59,8 +59,8 @@ export function changeSelf(core: GossipCore, change: Partial<MemberRecord>): voi
   core.emitMember("update", self);
 }
 
-/** Handles an `alive` update, which originates from the member itself. */
-export function onAlive(core: GossipCore, update: Alive): void {
+/** Handles an `alive` update, which originates from the member itself, and was passed on by `from`. */
+export function onAlive(core: GossipCore, update: Alive, from: string): void {
   const { incarnation, member: record } = update;
   if (record.name === core.name) return onOwnAlive(core, update);
   const known = core.table.get(record.name);
@@ -76,9 +76,14 @@ export function onAlive(core: GossipCore, update: Alive): void {
     if (veto !== null) return core.drop(veto.reason);
   }
   if (known !== undefined && isMoved && !isNameFree(core, known, record)) {
-    if (isSameMember(core, known.record, record) && !isSpoke(record)) known.claimedAt = record.address;
     core.drop("conflict");
-    return reportConflict(core, known, record.address);
+    reportConflict(core, known, record.address);
+    if (!isSameMember(core, known.record, record) || isSpoke(record)) return;
+    known.claimedAt = record.address;
+    // Whoever passes a move on has seen the old address fail, and will confirm no suspicion of it any more.
+    if (from !== record.name && incarnation !== known.incarnation)
+      onDeadRumour(core, { type: "dead", name: record.name, incarnation: known.incarnation, from });
+    return;
   }
   core.accepted.alive += 1;
   const member = known ?? core.table.add(record, core.now);
@@ -100,6 +105,14 @@ export function onAlive(core: GossipCore, update: Alive): void {
   } else if (isChanged) {
     core.emitMember("update", member);
   }
+}
+
+/** Tells the host if `record` has the identity of a member that seems to run at another address. */
+export function reportSecondAddress(core: GossipCore, record: MemberRecord): void {
+  const known = core.table.get(record.name);
+  if (known === undefined || known.record.address === record.address || isSpoke(record)) return;
+  if (isReachable(known) && isSameMember(core, known.record, record))
+    core.emit({ type: "second-address", name: record.name, address: record.address });
 }
 
 function isSameMember({ options: { identityTag } }: GossipCore, a: MemberRecord, b: MemberRecord): boolean {

@@ -6,7 +6,7 @@ import type { GossipCore, Purpose } from "./core.ts";
 import { digestOf, partsOf, rowOf, stateWith, withoutKnown } from "./digest.ts";
 import { onJoinIntent, onLeaveIntent } from "./join-leave-intents.ts";
 import { isSpoke, type Member } from "./member-table.ts";
-import { onAlive, onDead, onSuspect, sameRecord } from "./membership.ts";
+import { onAlive, onDead, onSuspect, reportSecondAddress, sameRecord } from "./membership.ts";
 import { LARGE_POOL, pushPullScale } from "./scaling.ts";
 import { broadcastMerged } from "./spreading.ts";
 import type { Digest, DigestAnswer, MemberRow, PoolState, PushPull, Update } from "./types.ts";
@@ -121,7 +121,7 @@ export function mergeState(
   if (state.eventTime > 0) core.eventClock.witness(state.eventTime - 1);
   const news: Update[] = [];
   if (Math.max(core.table.size, state.members.length) > LARGE_POOL) core.merged = news;
-  for (const row of state.members) if (!vetoed.has(row.member.name)) mergeRow(core, row);
+  for (const row of state.members) if (!vetoed.has(row.member.name)) mergeRow(core, row, from);
   core.merged = null;
   broadcastMerged(core, news);
   if (eventsFrom !== null) core.events.minTime = Math.max(core.events.minTime, eventsFrom);
@@ -135,15 +135,17 @@ function isNews(core: GossipCore, { member, state }: MemberRow): boolean {
   return known === undefined || isMissed(core, member.name) || !sameRecord(known.record, member);
 }
 
-function mergeRow(core: GossipCore, { member, incarnation, state, leaving, time }: MemberRow): void {
+function mergeRow(core: GossipCore, { member, incarnation, state, leaving, time }: MemberRow, from: string): void {
   const { name } = member;
+  // A restarted member counts its incarnations from the start, so `onAlive` may take its own row for old news.
+  if (name === from || name === core.name) reportSecondAddress(core, member);
   switch (state) {
     case "alive":
-      onAlive(core, { type: "alive", incarnation, member });
+      onAlive(core, { type: "alive", incarnation, member }, from);
       break;
     case "suspect":
       // Add the member first, in case it is unknown here.
-      onAlive(core, { type: "alive", incarnation, member });
+      onAlive(core, { type: "alive", incarnation, member }, from);
       onSuspect(core, { type: "suspect", name, incarnation, from: core.name });
       break;
     case "dead":

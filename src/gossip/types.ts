@@ -444,6 +444,8 @@ export type GossipEffect =
   | { type: "rejected"; ref: number; reason: GossipRejectReason }
   /** Two members claim one name. `address` belongs to the one already known. */
   | { type: "name-conflict"; name: string; address: string; otherAddress: string }
+  /** A member, or this one, is listed at one address and speaks at another. `address` is not the one known here. */
+  | { type: "second-address"; name: string; address: string }
   /** Another live member won the conflict over this member's name. The host should stop. */
   | { type: "name-lost"; address: string };
 

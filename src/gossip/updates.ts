@@ -8,17 +8,17 @@ import type { Update } from "./types.ts";
 import { onUserEvent } from "./user-events.ts";
 
 /** Applies the updates in a message. */
-export function onUpdates(core: GossipCore, updates: readonly Update[]): void {
+export function onUpdates(core: GossipCore, { from, updates }: { from: string; updates: readonly Update[] }): void {
   for (const update of updates) {
-    if (isUpdate(update, core.options.limits)) onUpdate(core, update);
+    if (isUpdate(update, core.options.limits)) onUpdate(core, update, from);
     else core.drop("malformed");
   }
 }
 
-function onUpdate(core: GossipCore, update: Update): void {
+function onUpdate(core: GossipCore, update: Update, from: string): void {
   switch (update.type) {
     case "alive":
-      return onAlive(core, update);
+      return onAlive(core, update, from);
     case "suspect":
       return onSuspect(core, update);
     case "dead":

@@ -14,6 +14,8 @@ import type { Peer } from "./peer-calls.ts";
 /** What this agent knows about a server. */
 export interface KnownServer {
   readonly peer: Peer;
+  /** It has also spoken at this address, so it has probably moved there. */
+  readonly secondAddress?: string;
   /** The display name. */
   readonly name: string;
   /** False if the pool considers it failed. */
@@ -78,14 +80,12 @@ export class DatacenterServers {
   /** Refreshes the list from `known()`. */
   update(): void {
     const { random } = this.#options;
-    const known = this.#options.known();
+    const known = this.#options.known().flatMap(atEachAddress);
     const entries: Entry[] = [];
-    const before = new Map(this.#entries.map((entry) => [entry.known.peer.id, entry]));
     const order = new Map(this.#entries.map((entry, at) => [entry, at]));
     const near = nearest(known);
     for (const server of known) {
-      let entry = before.get(server.peer.id);
-      if (entry === undefined || entry.known.peer.address !== server.peer.address) entry = fresh(server);
+      const entry = this.#entry(server.peer) ?? fresh(server);
       const wasAlive = entry.known.isAlive;
       entry.known = server;
       // Trust the pool when it reports a server alive. A reported failure may be stale, so check it with a ping.
@@ -270,6 +270,13 @@ export class DatacenterServers {
 
 /** Being alive matters more than being near. */
 const rank = ({ known, isNear }: Entry): number => (known.isAlive ? 2 : 0) + (isNear ? 1 : 0);
+
+/** Of a server's two addresses, neither is trusted before it has replied. */
+function atEachAddress(server: KnownServer): KnownServer[] {
+  const { peer, secondAddress } = server;
+  if (secondAddress === undefined) return [server];
+  return [peer.address, secondAddress].map((address) => ({ ...server, peer: { ...peer, address }, isAlive: false }));
+}
 
 function fresh(known: KnownServer): Entry {
   return {

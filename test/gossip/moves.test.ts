@@ -48,6 +48,24 @@ test("gossip: a member that restarts at a new address is accepted once its old o
     }
 });
 
+test("gossip: a member that has missed a move does not wait out a suspicion that nobody confirms", () => {
+  for (const seed of SEEDS) {
+    const network = pool(6, seed);
+    const before = network.host("m0").gossip.member("m1")!;
+    network.kill(network.host("m1"));
+    network.kill(network.host("m5"));
+    start(network, "m1", "moved:8301");
+    arrives(network, "moved:8301", 2 * SOON_MS);
+    // As if the first answer to its join had come from a member that still listed the old address.
+    const late = start(network, "m5");
+    const { name, address, hub, tags, versions, incarnation } = before;
+    const updates = [{ type: "alive", incarnation, member: { name, address, hub, tags, versions } }] as const;
+    network.step(late, { type: "request", id: -1, from: "m2", message: { type: "rumours", from: "m2", updates } });
+    assert.equal(late.gossip.member("m1")?.address, "m1:8301");
+    arrives(network, "moved:8301", 4 * LAN_TIMINGS.probeIntervalMs);
+  }
+});
+
 test("gossip: a failed member is accepted at a new address at once, but not with another identity", () => {
   for (const id of ["m1", "other"]) {
     const network = pool(3, 1);

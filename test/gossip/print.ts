@@ -70,6 +70,8 @@ export function printEffect(effect: GossipEffect): string {
       return `rejected ${effect.ref} ${effect.reason}`;
     case "name-conflict":
       return `name-conflict ${effect.name} ${effect.address} ${effect.otherAddress}`;
+    case "second-address":
+      return `second-address ${effect.name} ${effect.address}`;
     case "name-lost":
       return `name-lost ${effect.address}`;
   }

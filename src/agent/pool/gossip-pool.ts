@@ -52,6 +52,8 @@ export interface PoolListener {
   /** Also called for this agent's own join. */
   member(event: MemberEventKind, member: MemberView): void;
   userEvent(event: PoolEvent): void;
+  /** A member, or this agent, has probably moved. The pool lists the old address until that has failed. */
+  secondAddress?(name: string, address: string): void;
   /** Another agent won the majority vote in a name conflict. This agent must stop. */
   nameLost(address: string): void;
   /** `retry_join` ran out of attempts. Consul's agent exits with code 1 in this case. */
@@ -433,6 +435,8 @@ export class GossipPool {
           `serf: Node name conflict: '${effect.name}' is at ${effect.address} and ${effect.otherAddress}`,
         );
         return;
+      case "second-address":
+        return listener.secondAddress?.(effect.name, effect.address);
       case "name-lost":
         this.#log.error("serf: minority in name conflict resolution: this agent must stop", { other: effect.address });
         return listener.nameLost(effect.address);

@@ -25,6 +25,7 @@ import type { PoolConstructors } from "../pool/pool-constructors.ts";
 import type { JoinResult } from "../pool/retry-join.ts";
 import type { Logs } from "../telemetry/logger.ts";
 import { Gateways } from "./gateways.ts";
+import { MovedServers } from "./moved-servers.ts";
 import { ReconnectWait } from "./reconnect-wait.ts";
 
 /** Dependencies of `Wan`. */
@@ -70,6 +71,7 @@ export class Wan {
   /** Null if the WAN pool is disabled. */
   readonly #pool: GossipPool | null;
   readonly #gateways: Gateways;
+  readonly #moved: MovedServers;
   /** Only a Worker has it. */
   readonly #reconnect: ReconnectWait | null;
   #timer: Timer | null = null;
@@ -80,6 +82,7 @@ export class Wan {
   constructor(options: WanOptions) {
     this.#options = options;
     const { ways, config, platform, client, timers, random, logs } = options;
+    this.#moved = new MovedServers(timers);
     this.#pool = config.gossipWan === null || ways === null ? null : this.#makePool(ways);
     this.#gateways = new Gateways({
       datacenters: config.remoteDatacenters,
@@ -145,6 +148,10 @@ export class Wan {
       module: "agent.server.serf",
       listener: {
         member: () => this.changed(),
+        secondAddress: (name, address) => {
+          this.#moved.note(this.#pool as GossipPool, name, address);
+          this.changed();
+        },
         userEvent: () => {},
         nameLost: stop,
         joinExhausted: stop,
@@ -286,8 +293,12 @@ export class Wan {
       const { id, address, datacenter } = server;
       const coordinate = own === null ? null : this.#coordinateOf(member.name);
       const known = others.getOrInsert(datacenter, { name: datacenter, servers: [] });
+      const second = this.#moved.secondAddressOf(member);
       known.servers.push({
         peer: { id, address, datacenter },
+        ...(second !== null && {
+          secondAddress: joinHostPort(splitHostPort(second).host, splitHostPort(address).port),
+        }),
         name: member.name,
         isAlive: member.status === "alive",
         distanceMs: own === null || coordinate === null ? null : distance(own, coordinate) * MS_PER_SECOND,
