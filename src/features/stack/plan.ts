@@ -17,6 +17,7 @@ import { maskerOf, storedSecrets } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
 import { type StackSurvey, surveyOf } from "./survey.ts";
 import { idOf, type MemoryAgent, type FileProblem, type Stack, type Waivers, type WantedRecord } from "./types.ts";
+import { unaskable } from "./unaskable.ts";
 
 const USERS_MAX = 5;
 
@@ -51,6 +52,8 @@ export const hasWork = ({ heading, survey, entries, steps }: Planned): boolean =
 /** It only reads. @throws FolderError, CliError, ClientError */
 export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers): Promise<Planned> {
   const { startAgent, tick } = planner;
+  const odd = unaskable(stack.records);
+  if (odd.length > 0) throw new FolderError(odd);
   const survey = await surveyOf(planner.api, stack, waivers, tick);
   const { api, named, live, datacenter, owners } = survey;
   // A server's words about one record may quote a secret of another.

@@ -9,6 +9,7 @@ import { isRehearsed } from "./rehearsal.ts";
 import { problemLines } from "./report/index.ts";
 import { type StackRun, running } from "./run.ts";
 import { idOf, type FileProblem, type WantedRecord } from "./types.ts";
+import { unaskable } from "./unaskable.ts";
 
 /** Returns the exit code, or null if `dir` is not such a folder. @throws CliError that lists every problem */
 export async function validateFolder(call: Invocation, dir: string): Promise<number | null> {
@@ -36,6 +37,8 @@ export async function validateFolder(call: Invocation, dir: string): Promise<num
 }
 
 async function refusalsOf(records: readonly WantedRecord[], { startAgent, tick }: StackRun): Promise<FileProblem[]> {
+  const odd = unaskable(records);
+  if (odd.length > 0) return odd;
   // Their secrets are not known here.
   const unknown = new Set(records.filter(({ secrets }) => secrets?.length).map(idOf));
   const isKnown = (each: WantedRecord): boolean =>
