@@ -9,6 +9,10 @@ export function serviceMaintenanceId(serviceId: string): string {
   return serviceMaintenancePrefix + serviceId;
 }
 
+/** The id of the maintenance check of a service, or of the node (""). */
+export const maintenanceId = (serviceId: string): string =>
+  serviceId === "" ? nodeMaintenanceId : serviceMaintenanceId(serviceId);
+
 /** True for the id of a node or service maintenance check. */
 export function isMaintenanceId(checkId: string): boolean {
   return checkId === nodeMaintenanceId || checkId.startsWith(serviceMaintenancePrefix);

@@ -60,6 +60,8 @@ const PUBLIC_ENDPOINTS = new Set([
   "migration.restoring",
   // It returns nothing, and counts only with a ticket from the leader.
   "xds.report",
+  // It needs a ticket, which a server gives out only for a request that it has authorized.
+  "maintenance.redeem",
 ]);
 
 /** Arguments of the endpoints that no route above reaches. The default is `{}`. */

@@ -269,6 +269,7 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "federation.status",
     "invitation.use",
     "keyring.all-pools",
+    "maintenance.redeem",
     "mesh.proxy-defaults",
     "mesh.settings",
     "migration.read",

@@ -18,7 +18,7 @@ import { datacenterList } from "./datacenters.ts";
 import { staleProbe, writeProbe } from "./readiness.ts";
 import { eventFire } from "./events.ts";
 import { primaryFollow, primaryFollowPreview } from "./primary.ts";
-import { nodeMaintenance } from "./remote-maintenance.ts";
+import { maintenanceRedeem, nodeMaintenance } from "./remote-maintenance.ts";
 import { rightsCheck, rightsExplain, tokenRules } from "./token-permissions.ts";
 import { snapshotUpload } from "./snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotRestoreAccess, snapshotSave } from "./snapshots.ts";
@@ -31,6 +31,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   eventFire,
   keyringInAllPools,
   keyringInLanPool,
+  maintenanceRedeem,
   nodeMaintenance,
   primaryFollow,
   primaryFollowPreview,

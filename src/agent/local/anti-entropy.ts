@@ -255,7 +255,8 @@ export class AntiEntropy {
     for (const record of local.checks.values()) {
       const { isDenied, inSync, check } = record;
       if (isDenied !== true || !inSync || check.ServiceID === "" || this.#withdrawn.has(check.ServiceID)) continue;
-      if (!this.#host.stopped && hasFailed(local, record) && !(await this.#withdraw(check))) return "failed";
+      if (this.#host.stopped || record.isWrittenByServer || !hasFailed(local, record)) continue;
+      if (!(await this.#withdraw(check))) return "failed";
     }
     return worst;
   }

@@ -4,6 +4,7 @@
 // https://developer.hashicorp.com/consul/docs/concept/consistency (anti-entropy)
 import type { CatalogDeregister, CatalogRegister } from "../../state/commands/catalog.ts";
 import { sameData } from "../../state/deep-equal.ts";
+import { nodeMaintenanceId } from "../../types/maintenance.ts";
 import type { HealthCheck, Node, NodeService, ServiceAddress } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";
 import { SERVICE_FIELDS, type ServiceContent } from "../../util/catalog-fields.ts";
@@ -255,6 +256,8 @@ export function requestFor(
       const denied = service === null ? [] : local.checksOf(ServiceID).filter((each) => each.isDenied === true);
       const token = tokenFor(record, tokens);
       const spare = spareTokens(token, spareHolders(local, record), tokens);
+      // Maintenance that came by a ticket has no token.
+      if (key.id === nodeMaintenanceId && record.spec === null && token !== tokens.agent) spare.push(tokens.agent);
       return registration(identity, nodeInSync, service, [...new Set([record, ...denied])], token, spare);
     }
     default:

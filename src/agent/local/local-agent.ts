@@ -1,6 +1,6 @@
 // Bundles the agent's services and checks with the check runner, persistence and anti-entropy, so that the rest of the
 // agent has one object to start and stop.
-import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
+import { maintenanceId } from "../../types/maintenance.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { ParsedCheck, ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -44,9 +44,6 @@ const SAVE_MS = 30_000;
 const UNSAVED =
   "is in effect, but was not saved. The agent keeps trying. Until it succeeds, a restart may undo the change";
 const SYNC_TOKENS: readonly TokenKind[] = ["agent", "default", "config_file_service_registration"];
-
-const maintenanceId = (serviceId: string): string =>
-  serviceId === "" ? nodeMaintenanceId : serviceMaintenanceId(serviceId);
 
 /** Dependencies of `LocalAgent`. */
 export interface LocalAgentOptions extends AgentBasics {

@@ -34,6 +34,8 @@ export interface LocalCheck {
   hasResult?: boolean | undefined;
   /** ACLs have refused its last update, so the catalog may lack it. */
   isDenied?: boolean;
+  /** A server has put this maintenance check into the catalog, so a refused sync need not withdraw its service. */
+  isWrittenByServer?: true;
   /** The token of its last heartbeat, and whether that is stored with the check. */
   heartbeat?: { readonly token: string; isKept: boolean } | undefined;
 }

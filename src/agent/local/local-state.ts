@@ -5,7 +5,6 @@
 import type { CheckOutcome } from "../../check/alias.ts";
 import { boundedSpec } from "../../check/defaults-and-limits.ts";
 import type { CheckSpec } from "../../check/spec.ts";
-import { nodeMaintenanceReason, serviceMaintenanceReason } from "../../check/status-and-thresholds.ts";
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus, HealthCheck, NodeService } from "../../types/records.ts";
@@ -17,6 +16,7 @@ import {
   completeService,
   emptyCheck,
   type LocalServiceRegistration,
+  maintenanceCheck,
   type DefinitionSource,
   sidecarId,
 } from "./registration.ts";
@@ -228,8 +228,7 @@ export class LocalState {
   /** Puts the node into maintenance mode. Idempotent. */
   enableNodeMaintenance(reason: string, token: string): void {
     if (this.checks.has(nodeMaintenanceId)) return;
-    const notes = reason === "" ? nodeMaintenanceReason : reason;
-    this.#setMaintenance(nodeMaintenanceId, "Node Maintenance Mode", notes, null, token);
+    this.#setMaintenance(maintenanceCheck(this.nodeName, null, reason), token);
   }
 
   disableNodeMaintenance(caller = ""): void {
@@ -239,10 +238,8 @@ export class LocalState {
   /** Puts a service into maintenance mode. Idempotent. @throws OperationalError `not-found` */
   enableServiceMaintenance(serviceId: string, reason: string, token: string): void {
     const { service } = this.requireService(serviceId);
-    const id = serviceMaintenanceId(serviceId);
-    if (this.checks.has(id)) return;
-    const notes = reason === "" ? serviceMaintenanceReason : reason;
-    this.#setMaintenance(id, "Service Maintenance Mode", notes, service, token);
+    if (this.checks.has(serviceMaintenanceId(serviceId))) return;
+    this.#setMaintenance(maintenanceCheck(this.nodeName, service, reason), token);
   }
 
   /** @throws OperationalError `not-found` when there is no such service. */
@@ -257,7 +254,8 @@ export class LocalState {
    */
   restoreMaintenance(check: Pick<LocalCheckRegistration, "id" | "name" | "notes" | "serviceId">, token: string): void {
     const service = check.serviceId === "" ? null : this.#serviceOf(check.serviceId);
-    this.#setMaintenance(check.id, check.name, check.notes, service, token, false);
+    const stored = { CheckID: check.id, Name: check.name, Notes: check.notes };
+    this.#setMaintenance({ ...maintenanceCheck(this.nodeName, service, ""), ...stored }, token, false);
   }
 
   /**
@@ -385,22 +383,7 @@ export class LocalState {
     return { status: status === "" ? "critical" : status, output: "" };
   }
 
-  #setMaintenance(
-    id: string,
-    name: string,
-    notes: string,
-    service: NodeService | null,
-    token: string,
-    persist = true,
-  ): void {
-    const check: HealthCheck = {
-      ...emptyCheck(this.nodeName, service),
-      CheckID: id,
-      Name: name,
-      Status: "critical",
-      Notes: notes,
-      Type: "maintenance",
-    };
+  #setMaintenance(check: HealthCheck, token: string, persist = true): void {
     const marks = { inSync: false, deferred: false, hasResult: true, version: this.#nextVersion() };
     this.#setCheck({ check, spec: null, declared: null, token, source: "local", ...marks }, persist);
   }

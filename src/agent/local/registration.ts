@@ -1,5 +1,7 @@
 // Converts service and check definitions into registrations, filling in ids, names and addresses as Consul does. Pure.
 // https://developer.hashicorp.com/consul/api-docs/agent/service
+import { nodeMaintenanceReason, serviceMaintenanceReason } from "../../check/status-and-thresholds.ts";
+import { maintenanceId } from "../../types/maintenance.ts";
 import { checkSpec } from "../../check/spec-from-definition.ts";
 import type { CheckSpec } from "../../check/spec.ts";
 import type { ParsedCheck } from "../../config/definitions/check-definition.ts";
@@ -119,6 +121,15 @@ export function emptyCheck(nodeName: string, service: NodeService | null): Healt
     ModifyIndex: 0,
   };
 }
+
+/** The check that stands for the maintenance mode of a service, or of the node. */
+export const maintenanceCheck = (nodeName: string, service: NodeService | null, reason: string): HealthCheck => ({
+  ...emptyCheck(nodeName, service),
+  CheckID: maintenanceId(service?.ID ?? ""),
+  Name: service === null ? "Node Maintenance Mode" : "Service Maintenance Mode",
+  Notes: reason || (service === null ? nodeMaintenanceReason : serviceMaintenanceReason),
+  Type: "maintenance",
+});
 
 /** Fills in a service's node, id and derived tagged addresses, as Consul does. */
 export function completeService(given: NodeService, nodeName: string): NodeService {

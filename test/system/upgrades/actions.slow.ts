@@ -77,8 +77,10 @@ for (const [title, own, other] of [
     await tryActions(far, "dc1", leader);
     const current = own === toolFile() ? leader : client;
     const old = current === leader ? client : leader;
-    assert.equal((await current.send("PUT", `/v1/agent/maintenance?enable=true&node=${old.name}`)).status, 200);
-    await until(leader, `/v1/health/node/${old.name}`, /_node_maintenance/);
+    // Version 0.8.0 passes on the request's token, and knows no tickets. An old leader sets its own mode.
+    const asked = await current.send("PUT", `/v1/agent/maintenance?enable=true&node=${old.name}`);
+    assert.match(`${asked.status} ${asked.text}`, old === leader ? /^200/ : /^501 .*Run "proconsul maint"/);
+    if (old === leader) await until(leader, "/v1/health/node/leader", /_node_maintenance/);
     await until(current, `/v1/history/kv/a?dc=${old === leader ? "dc1" : "dc2"}`, /"Index"/);
     const installed = await client.send("POST", "/v1/operator/keyring", JSON.stringify({ Key: keyOf(2) }));
     assert.deepEqual(installed, { status: 200, text: "" });
