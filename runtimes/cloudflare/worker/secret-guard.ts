@@ -52,8 +52,8 @@ export async function refusalOf(
 }
 
 /**
- * Refuses plain HTTP from the internet, which Cloudflare passes on like HTTPS. A redirect would hide the leak. A binding
- * or a tunnel to `wrangler dev` may give a visitor's request an `http:` URL, but the edge's header has its true scheme.
+ * Refuses plain HTTP from the internet, which Cloudflare passes on like HTTPS. A redirect would hide the leak.
+ * A binding or a tunnel may give a visitor's request an `http:` URL, but the edge's header has its true scheme.
  */
 export function plainHttpRefusal(request: Request, url: URL): Response | null {
   const { headers } = request;
