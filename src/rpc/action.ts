@@ -28,6 +28,8 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly withoutCatalog?: R;
   /** Other datacenters cannot call it through a gateway. */
   readonly isClosedAtGateway?: true;
+  /** Only a server of this datacenter may send it. Every hop checks its caller, so none relays it for another agent. */
+  readonly isForServers?: true;
   /** How long a server may work on a forwarded call, once it has arrived. By default as long as on a command. */
   readonly timeoutMs?: number;
   /** As in `CallTerms`. `timeoutMs` then limits only the server's silence. */

@@ -76,6 +76,8 @@ export interface CallServer {
   readonly ready?: ((onlyIf: Freshness | undefined) => Promise<void> | undefined) | undefined;
   /** True while this process is short of CPU. */
   isStarved?(): boolean;
+  /** True if the agent with this ID is a server of this group. Absent at a gateway, where a caller can give any ID. */
+  isServer?(id: string): boolean;
   /** Restricts the requests further. */
   admits?(request: AnyRequest): boolean;
 }
@@ -232,6 +234,8 @@ async function answerCall(
     return request;
   };
   if (endpoint.kind === "action") {
+    if (endpoint.isForServers && host.isServer?.(agentId) !== true)
+      throw new OperationalError("permission-denied", `Only a server of this datacenter may call ${name}`);
     const act = (): unknown => route.act(admitted() as ActionRequest<unknown, unknown>);
     if (!isRequestId(id)) drain.admit();
     const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act), callerOf(host, request)) : act());

@@ -75,6 +75,7 @@ const ARGS: Record<string, unknown> = {
   "virtual-ip.ensure": "hush",
   "history.undo": { key: "hush", recurse: false, cas: 1, writes: [] },
   "url.register": URL_COMMANDS["url.register"],
+  "url.register-app": URL_COMMANDS["url.register"],
   "url.lookup": { ids: ["hush-url"], mustSee: false },
   "kv.changes": { prefix: "" },
   "kv.range": { prefix: "" },

@@ -46,7 +46,7 @@ export function serveForwarded(agent: CalledAgent, server: Server): void {
     ready,
     isStarved: () => agent.links.isStarved,
   };
-  serveCalls(network.dispatcher, host);
+  serveCalls(network.dispatcher, { ...host, isServer: (id) => server.group.servers.some((each) => each.id === id) });
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);
   const others = platform.tables === undefined ? { client: network.client, servers } : undefined;
   for (const [caller, dispatcher] of Object.entries(network.behindGateway)) {

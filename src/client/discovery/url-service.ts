@@ -1,8 +1,9 @@
 // Services that are URLs, as those at the edge are. The catalog holds a host and a port, which Consul's clients expect.
 // The scheme and the base path go into the metadata, where `instance.ts` finds them.
+import { stringifyJson } from "../../util/json.ts";
 import { rooted, URL_PARTS } from "./instance.ts";
 import type { RegisteredService } from "../registration/registration.ts";
-import type { ClientError, RequestOptions, Transport } from "../transport.ts";
+import type { ClientError, Query, RequestOptions, Transport } from "../transport.ts";
 import type { CheckDefinition, ServiceRegistration } from "../types.ts";
 import { withDefaults } from "../with-defaults.ts";
 
@@ -21,16 +22,20 @@ export interface UrlServiceOptions
 export type SendUrl = (service: ServiceRegistration, options: RequestOptions) => Promise<unknown>;
 
 /**
- * The agent decides who checks the URL. Consul ignores the parameter, and checks it itself.
+ * The agent decides who checks the URL, and warns if that is itself. Consul ignores the parameter, and checks it itself.
  * @param hasOthers an agent's route goes only to the first address, so any other may take it for the servers first.
  */
 export const sendUrl =
-  (transport: Transport, hasOthers: boolean): SendUrl =>
+  (transport: Transport, hasOthers: boolean, more?: Query): SendUrl =>
   async (service, options) => {
-    const toAgent = () =>
-      transport.write("PUT", "agent/service/register", options, { "prefer-servers": true }, service);
+    const put = async (path: string, query?: Query) => {
+      const { response } = await transport.ask({ method: "PUT", path, query, options, body: stringifyJson(service) });
+      const warning = response.headers.get("X-Proconsul-Warning");
+      if (warning) console.warn(`proconsul: ${service.ID}: ${warning}`);
+    };
+    const toAgent = () => put("agent/service/register", { "prefer-servers": true, ...more });
     if (!hasOthers) return toAgent();
-    return transport.write("PUT", "catalog/register-url", options, {}, service).catch((error: ClientError) => {
+    return put("catalog/register-url", more).catch((error: ClientError) => {
       if (error.status > 400 && error.status < 410) return toAgent();
       throw error;
     });

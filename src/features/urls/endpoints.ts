@@ -16,13 +16,25 @@ import { nodeTopic } from "../../state/topic.ts";
 import { refused } from "../../types/error.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
 import { URL_NODE } from "../../types/url-node.ts";
+import { isLoopback } from "../../util/ip-address.ts";
 
 /** The most that a check's URL, headers and body may take as JSON. */
 const SPEC_CHARS_MAX = 16_384;
 const CHECKS_PER_URL_MAX = 8;
 
 /** Why the servers do not check a URL. `unable` is their own state: their platform, their format or a migration. */
-export type Declined = UrlDeclined | "unable";
+export type Declined = UrlDeclined | "unable" | "local" | "share";
+
+/** True if only the caller's machine can mean the right host by it. */
+export function isLoopbackUrl(url: string): boolean {
+  if (!URL.canParse(url)) return true;
+  const host = new URL(url).hostname.replaceAll(/^\[|\]$|\.$/g, "");
+  return isLoopback(host) || /^(0\.0\.0\.0|::|::ffff:7f..:.+|(.+\.)?localhost)$/.test(host);
+}
+
+/** @throws OperationalError if a forwarded registration is malformed. */
+export const checkRegistrationForm = (args: UrlRegistration): void =>
+  checkCommand({ ...fieldsOf(args), datacenter: "", cluster: "" }, urlChecks.formatVersion);
 
 /** Makes a URL a record of the datacenter. */
 export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
@@ -32,7 +44,7 @@ export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
   isRepeatable: true,
   // Servers make the call, so it takes the node's right even if the node does not change.
   needs(args, state) {
-    checkCommand({ ...fieldsOf(args), datacenter: "", cluster: "" }, urlChecks.formatVersion);
+    checkRegistrationForm(args);
     const onNode = nodeSpellings(state, URL_NODE).map((name) => toWrite("node", name));
     return [...serviceNeeds(state, URL_NODE, args.service), ...onNode];
   },
@@ -45,6 +57,11 @@ export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
     // A server on storage sleeps. Its own agent outlives everything already, and runs its checks in rounds.
     if (state.isStored || state.formatVersion < urlChecks.formatVersion || cluster === undefined || isMigrating)
       return { answer: "unable" };
+    // Servers that advertise loopback all share one machine.
+    const isOneMachine = group.servers.some(
+      ({ id, address }) => id === group.leader && isLoopbackUrl(`http://${address}`),
+    );
+    if (!isOneMachine && checks.some(({ spec }) => isLoopbackUrl(spec.url))) return { answer: "local" };
     if (checks.some(({ check }) => isReserved(fold(check.CheckID)))) return { answer: "taken" };
     const isLarge = checks.some(({ spec }) => JSON.stringify(spec).length > SPEC_CHARS_MAX);
     if (isLarge || checks.length > CHECKS_PER_URL_MAX) return { answer: "full" };

@@ -10,6 +10,7 @@ import type { ServerPart } from "../../server/server-part.ts";
 import { OperationalError } from "../../types/error.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { followUrl } from "./aliases.ts";
+import { appUrlRegister } from "./app-urls.ts";
 import { UrlChecker } from "./checker.ts";
 import { type HeldUrl, urlLookup, urlRegister } from "./endpoints.ts";
 import { deregister, isDenied, lookUp, lookUpIfLikely, readService, setMaintenance } from "./held-urls.ts";
@@ -40,7 +41,7 @@ export const urls: Feature = {
       },
     },
   ],
-  endpoints: [urlRegister, urlLookup],
+  endpoints: [urlRegister, appUrlRegister, urlLookup],
   attach(agent) {
     agent.role.server?.add(sleeps(agent) ? onWorker(agent) : leading(agent));
     return sleeps(agent) ? null : onAgent(agent);

@@ -14,23 +14,26 @@ import {
 } from "../../config/definitions/service-definition.ts";
 import type { Context } from "../../http/handler-context.ts";
 import { emptyReply, headerValue, type Reply } from "../../http/reply.ts";
+import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
 import { newRequest } from "../../rpc/request.ts";
 import { isAnothers, type UrlRegistration } from "../../state/commands/url.ts";
 import { OperationalError } from "../../types/error.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { raw } from "../../util/decode-json.ts";
 import { isLoopback } from "../../util/ip-address.ts";
-import { type Declined, type HeldUrl, urlRegister } from "./endpoints.ts";
+import { appUrlRegister } from "./app-urls.ts";
+import { type Declined, type HeldUrl, isLoopbackUrl, urlRegister } from "./endpoints.ts";
 import { deregister, hasNoUrls, isDenied, lookUp, QUICK_MS, viaOf } from "./held-urls.ts";
 import { stopReplacing } from "./replacements.ts";
 import { note } from "./seen-urls.ts";
 
 /** Why a URL stays with its agent. */
-const REASONS: Record<Declined | "rights" | "local", string> = {
+const REASONS: Record<Declined | "rights", string> = {
   local: "it depends on this machine, has more than HTTP checks, or has the ID of another of its instances",
-  rights: `the token lacks node:write on "${URL_NODE}", or service:write for the instance that has its ID there`,
+  rights: `the token lacks node:write on "${URL_NODE}", which it needs at a client agent or under a leader of 0.8.0, or service:write for the instance that has its ID there`,
   taken: "another instance there has its ID, or that of its check",
   full: "the limits on the datacenter's checks are reached",
+  share: `the service has used its share of the datacenter's checks, and more takes node:write on "${URL_NODE}"`,
   unable: "they are on a Worker, below format version 6, or in a migration",
 };
 
@@ -42,16 +45,14 @@ export const returning: WeakMap<Agent, Set<string>> = new WeakMap();
 /** True if only this machine can mean the right host by it. Servers that advertise loopback all share one machine. */
 export function isOfThisMachine({ config }: Agent, spec: CheckSpec): boolean {
   if (spec.kind !== "http" || !URL.canParse(spec.url)) return true;
-  const host = new URL(spec.url).hostname.replaceAll(/^\[|\]$|\.$/g, "");
-  const isOwn = isLoopback(host) || /^(0\.0\.0\.0|::|::ffff:7f..:.+|(.+\.)?localhost)$/.test(host);
-  return isOwn && !(config.server && isLoopback(config.advertiseAddress));
+  return isLoopbackUrl(spec.url) && !(config.server && isLoopback(config.advertiseAddress));
 }
 
 /** Serves a registration. @param mayStay lets the agent check what the servers do not. Otherwise that is a conflict. */
 export async function registerUrl(agent: Agent, c: Context, mayStay: boolean): Promise<Reply> {
   const body = await c.json(raw, "Request decode failed", agent.config.limits.httpRequestBytesMax);
   const definition = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
-  if (!mayStay) await c.act(authorize, [toRegister(definition.name), toWrite("node", URL_NODE)]);
+  if (!mayStay) await c.act(authorize, [toRegister(definition.name)]);
   const url = registrationOf(agent, definition, c.query.has("take-over"));
   const outcome = url.checks.length === 0 ? "local" : await offer(agent, c, url);
   if (outcome === true) {
@@ -64,8 +65,8 @@ export async function registerUrl(agent: Agent, c: Context, mayStay: boolean): P
   const held = outcome !== "unable" ? await lookUp(agent, c, definition.id, QUICK_MS).catch(() => null) : null;
   await keepHere(agent, c, definition, held && !isAnothers(held.service, held.via, url) ? held : null);
   // Few callers read the header, and these are not what they expect.
-  if (outcome === "full" || held !== null) agent.log.warn(why, { service: definition.id });
-  return emptyReply(["X-Proconsul-Warning", headerValue(`${why}. This agent does`)]);
+  if (outcome === "full" || outcome === "share" || held !== null) agent.log.warn(why, { service: definition.id });
+  return emptyReply(["X-Proconsul-Warning", headerValue(`${why}. This agent does, so the URL is lost with it`)]);
 }
 
 /** It has no checks if the instance needs this agent. */
@@ -96,15 +97,28 @@ function registrationOf(agent: Agent, definition: ServiceDefinition, takesOver: 
 /** @throws OperationalError if the servers are away. To stay then would hide that the URL depends on this agent. */
 async function offer(agent: Agent, c: Context, url: UrlRegistration): Promise<true | Reason> {
   try {
-    await c.act(authorize, [toWrite("node", URL_NODE)]);
+    const hasNode = await mayWriteNode(c);
+    if (!hasNode && !agent.config.server) return "rights";
     await stopReplacing(agent, url.service.ID);
-    const outcome = await agent.route.command(newRequest(urlRegister, url, c.originIn("")));
+    const outcome = await (hasNode
+      ? agent.route.command(newRequest(urlRegister, url, c.originIn("")))
+      : agent.route.act(newRequest(appUrlRegister, url, c.originIn(""))));
     if (outcome === true) note(agent, url.service.ID, true);
     return outcome;
   } catch (error) {
-    if (isDenied(error)) return "rights";
+    if (isDenied(error) || isUnknownEndpoint(error, appUrlRegister.name)) return "rights";
     if (hasNoUrls(error)) return "unable";
     if (error instanceof OperationalError && error.code === "outcome-unknown") note(agent, url.service.ID, true);
+    throw error;
+  }
+}
+
+async function mayWriteNode(c: Context): Promise<boolean> {
+  try {
+    await c.act(authorize, [toWrite("node", URL_NODE)]);
+    return true;
+  } catch (error) {
+    if (isDenied(error)) return false;
     throw error;
   }
 }

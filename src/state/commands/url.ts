@@ -16,6 +16,13 @@ import type { Transaction } from "./in-progress.ts";
 const CHECKS_MAX = 2000;
 const RUNS_PER_SECOND_MAX = 200;
 
+/** True if the checks stay within this part of the limits. */
+export function fits(specs: readonly Pick<UrlSpec, "intervalMs">[], share = 1): boolean {
+  // Rounded, so that many short intervals add up exactly.
+  const runsPerDay = specs.reduce((sum, { intervalMs }) => sum + Math.floor(86_400_000 / intervalMs), 0);
+  return specs.length <= CHECKS_MAX * share && runsPerDay <= RUNS_PER_SECOND_MAX * 86_400 * share;
+}
+
 /** An instance with all its checks. Their statuses count only for new checks. */
 export interface UrlRegistration {
   service: Unindexed<NodeService>;
@@ -69,9 +76,7 @@ export const urlRegisterCommand: CommandDescriptor<
     const namesakes = checks.flatMap(({ check }) => tables.checks.get(URL_NODE, check.CheckID) ?? []);
     if (!namesakes.every(isOwn)) return "taken";
     const specs = [...all.filter((row) => !isOwn(row)).map(({ Spec }) => Spec), ...checks.map(({ spec }) => spec)];
-    // Rounded, so that many short intervals add up exactly.
-    const runsPerDay = specs.reduce((sum, { intervalMs }) => sum + Math.floor(86_400_000 / intervalMs), 0);
-    if (specs.length > CHECKS_MAX || !(runsPerDay <= RUNS_PER_SECOND_MAX * 86_400)) return "full";
+    if (!fits(specs)) return "full";
 
     const node = { ID: "", Node: URL_NODE, Address: "urls.invalid", Datacenter: command.datacenter };
     const refusal =

@@ -180,13 +180,14 @@ test("a URL that an agent has moves to the datacenter without a gap or a lasting
   assert.deepEqual((await dc.ok(client, "GET agent/services")).json(), {});
 });
 
-test("a caller with fewer rights takes a URL back to its agent, with its health", async (t) => {
+test("a caller with fewer rights takes a URL back to a client agent, with its health", async (t) => {
   const dc = await datacenter(t, 1, { hasAcls: true });
+  const client = await dc.client();
   await dc.add(dc.first, { Check: { Interval: "1h" } });
   await dc.cluster.advance(100);
-  await dc.add(dc.first, { Check: { Interval: "1h" }, token: (await dc.token(SERVICE)).SecretID });
+  await dc.add(client, { Check: { Interval: "1h" }, token: (await dc.token(SERVICE)).SecretID });
   await dc.cluster.advance(100);
-  assert.deepEqual(await dc.instances(), ["s1 passing"]);
+  assert.deepEqual(await dc.instances(), [`${client.name} passing`]);
 });
 
 test("machines that use one ID for their own URLs do not replace each other", async (t) => {
@@ -292,11 +293,12 @@ test("a client with several addresses needs its first only for a URL that the se
     [500, 0],
   ] as const) {
     const paths: string[] = [];
-    const write = async (_method: string, path: string) => {
+    const ask = async ({ path }: { path: string }) => {
       if (paths.push(path) === 1 && status !== 200)
         throw Object.assign(Object.create(ClientError.prototype), { status });
+      return { response: new Response() };
     };
-    const registering = registerUrl(sendUrl({ write } as unknown as Transport, true), "api", URL);
+    const registering = registerUrl(sendUrl({ ask } as unknown as Transport, true), "api", URL);
     await (expected === 0 ? assert.rejects(registering) : registering);
     assert.deepEqual(paths, ["catalog/register-url", "agent/service/register"].slice(0, expected || 1));
   }

@@ -1,7 +1,7 @@
 // Services that are URLs. The agent that is asked decides whether it checks them, or the servers do.
 import { agentArea } from "../../../client/api/agent.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
-import { registerUrl, type SendUrl } from "../../../client/discovery/url-service.ts";
+import { registerUrl, sendUrl } from "../../../client/discovery/url-service.ts";
 import { URL_NODE } from "../../../types/url-node.ts";
 import { pruned, without } from "../bodies.ts";
 import { shownCheckPath } from "../check-query.ts";
@@ -59,8 +59,7 @@ export const urls: KindApi = {
       const path = CheckPath && shownCheckPath(CheckPath);
       const settings = pruned({ url: URL, check_path: path, check_interval: Interval, check_timeout: Timeout });
       // A stack's IDs are its own, through whichever agent it is applied.
-      const send: SendUrl = (service) =>
-        api.write("PUT", "agent/service/register", {}, { "prefer-servers": true, "take-over": true }, service);
+      const send = sendUrl(api, false, { "take-over": true });
       await registerUrl(send, Name, URL, {
         ID,
         Tags,

@@ -1,0 +1,72 @@
+// Registrations by a token that may only write the service. The server that took the request would call the URL
+// anyway, so the leader may do it instead. Each service has a share of the limits.
+import type { AgentAction } from "../../agent/actions/action.ts";
+import { serviceNeeds } from "../../endpoint/catalog-permissions.ts";
+import { newRequest } from "../../rpc/request.ts";
+import { fits, type UrlRegistration } from "../../state/commands/url.ts";
+import { fold } from "../../state/row-key.ts";
+import type { StateStore } from "../../state/store.ts";
+import { URL_NODE } from "../../types/url-node.ts";
+import { checkRegistrationForm, type Declined, urlRegister } from "./endpoints.ts";
+
+/** The part of the limits that one service may take. */
+const SERVICE_SHARE = 0.05;
+/** What is left beyond this part is for tokens with the node's right. */
+const APPS_SHARE = 0.9;
+
+function needsOf(args: UrlRegistration, state: StateStore): ReturnType<typeof serviceNeeds> {
+  checkRegistrationForm(args);
+  return serviceNeeds(state, URL_NODE, args.service);
+}
+
+/** Other agents cannot call it. */
+const withinShare: typeof urlRegister = {
+  ...urlRegister,
+  needs: needsOf,
+  prepare(context, args) {
+    const prepared = urlRegister.prepare(context, args);
+    return "answer" in prepared || hasRoom(context.state, args) ? prepared : { answer: "share" };
+  },
+};
+
+function hasRoom(state: StateStore, { service, checks }: UrlRegistration): boolean {
+  const { own = [], others = [] } = Object.groupBy(state.urlChecks(), ({ ServiceID }) =>
+    fold(ServiceID) === fold(service.ID) ? "own" : "others",
+  );
+  const nameOf = (id: string): string => fold(state.instance(URL_NODE, id)?.Service ?? "");
+  // The leader runs no check more often than once a second.
+  const added = checks.map(({ spec }) => ({ intervalMs: Math.max(spec.intervalMs, 1000) }));
+  // A URL that is there may be registered again, whoever has filled the share.
+  const isNoMore =
+    nameOf(service.ID) === fold(service.Service) &&
+    added.length <= own.length &&
+    added.every(({ intervalMs }) => own.every(({ Spec }) => intervalMs >= Spec.intervalMs));
+  const fitsBeside = (rows: typeof others, share: number): boolean =>
+    fits([...rows.map(({ Spec }) => Spec), ...added], share);
+  const ofService = others.filter(({ ServiceID }) => nameOf(ServiceID) === fold(service.Service));
+  return isNoMore || (fitsBeside(ofService, SERVICE_SHARE) && fitsBeside(others, APPS_SHARE));
+}
+
+/** The last registration under way, by agent and service. */
+const lastOf = new WeakMap<object, Map<string, Promise<unknown>>>();
+
+/** Like `urlRegister`, without the node's right. A leader of 0.8.0 does not know it. */
+export const appUrlRegister: AgentAction<UrlRegistration, true | Declined> = {
+  kind: "action",
+  name: "url.register-app",
+  gateway: { route: "/v1/catalog/register", values: null },
+  at: "leader",
+  isWrite: true,
+  isForServers: true,
+  needs: (args, { server }) => needsOf(args, server.state),
+  run(agent, args, origin) {
+    // The share is compared with the store, so a service's registrations take turns.
+    const last = lastOf.getOrInsertComputed(agent, () => new Map());
+    const name = fold(args.service.Service);
+    const register = async (): Promise<true | Declined> =>
+      agent.server.requests.command(newRequest(withinShare, args, origin));
+    const outcome = (last.get(name) ?? Promise.resolve()).then(register, register);
+    last.set(name, outcome);
+    return outcome.finally(() => last.get(name) === outcome && last.delete(name));
+  },
+};
