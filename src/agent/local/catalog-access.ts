@@ -5,6 +5,8 @@ import { healthNode } from "../../endpoint/health.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import { askedBy, newRequest, onAbort, type Origin, READ_NOW } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
+import type { CatalogRegister } from "../../state/commands/catalog.ts";
+import { OperationalError } from "../../types/error.ts";
 import type { AgentTokens } from "../agent-tokens.ts";
 import type { CatalogClient } from "./anti-entropy.ts";
 import { tokenFor } from "./catalog-diff.ts";
@@ -15,8 +17,14 @@ import type { LocalState } from "./local-state.ts";
 const ALIAS_WAIT_MS = 60_000;
 const allChecksOf = (node: string) => ({ of: node, nodeMeta: [], filter: "", near: "" });
 
+/** A server's way to write some of its instances to the catalog, whatever has become of their tokens. */
+export interface OwnRight {
+  covers(serviceId: string): boolean;
+  register(request: CatalogRegister): Promise<void>;
+}
+
 /** The catalog for anti-entropy. */
-export function catalogClient(route: Route, tokens: AgentTokens): CatalogClient {
+export function catalogClient(route: Route, tokens: AgentTokens, own: OwnRight | null = null): CatalogClient {
   return {
     async nodeServices(node) {
       const { shared } = await route.query(
@@ -30,7 +38,13 @@ export function catalogClient(route: Route, tokens: AgentTokens): CatalogClient 
       return [...shared.read.value];
     },
     async register(request, token) {
-      await route.command(newRequest(catalogRegister, request, askedBy(token)));
+      try {
+        await route.command(newRequest(catalogRegister, request, askedBy(token)));
+      } catch (error) {
+        const isDenied = error instanceof OperationalError && error.code === "permission-denied";
+        if (!isDenied || !own?.covers(request.service?.ID ?? "")) throw error;
+        await own.register(request);
+      }
     },
     async deregister(request, token) {
       await route.command(newRequest(catalogDeregister, request, askedBy(token)));

@@ -18,7 +18,7 @@ import type { AgentTokens, TokenKind } from "../agent-tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner, type CheckRunnerOptions, type FollowElsewhere } from "./check-runner.ts";
-import { aliasQuery, aliasRights, aliasToken, catalogClient } from "./catalog-access.ts";
+import { aliasQuery, aliasRights, aliasToken, catalogClient, type OwnRight } from "./catalog-access.ts";
 import { ConfigOverrides, type Configured } from "./config-overrides.ts";
 import { LentTokens } from "./lent-tokens.ts";
 import { addedBytes, countsOf, type LocalSize } from "./local-size.ts";
@@ -77,6 +77,8 @@ export class LocalAgent {
   detour: CheckRunnerOptions["detour"] | null = null;
   /** A feature may set this before the start, to find the target of an alias that the agent does not have. */
   followElsewhere: FollowElsewhere | null = null;
+  /** A feature may set this before the start. */
+  ownRight: OwnRight | null = null;
   /** Each is called once a registration from the API is durable. */
   readonly afterRegister: Set<(definition: ServiceDefinition) => void> = new Set();
   /** Each is called after every sync with the catalog. */
@@ -216,7 +218,7 @@ export class LocalAgent {
       local: this.#state,
       identity: () => this.identity,
       clusterSize,
-      catalog: catalogClient(route, tokens),
+      catalog: catalogClient(route, tokens, this.ownRight),
       tokens,
       platform,
       timers,

@@ -15,7 +15,7 @@ import { UrlChecker } from "./checker.ts";
 import { type HeldUrl, urlLookup, urlRegister } from "./endpoints.ts";
 import { deregister, isDenied, lookUp, lookUpIfLikely, readService, setMaintenance } from "./held-urls.ts";
 import { dropOldCopies } from "./old-copies.ts";
-import { takeOverUrls } from "./on-worker.ts";
+import { rightToUrls, takeOverUrls } from "./on-worker.ts";
 import { registerUrl, returning } from "./register.ts";
 import { registered, replaceUrls } from "./replacements.ts";
 
@@ -52,6 +52,7 @@ export const urls: Feature = {
 const sleeps = ({ platform }: Agent): boolean => platform.tables !== undefined;
 
 function onWorker(agent: Agent): ServerPart {
+  agent.local.ownRight = rightToUrls(agent);
   const takeOver = (): void => void takeOverUrls(agent);
   // An eviction may have cut the last move short.
   agent.local.afterSync.add(takeOver);

@@ -1,15 +1,33 @@
-// A Worker keeps its URLs in its own agent. So it moves those that a restore has brought from the servers' node to there.
+// A Worker keeps its URLs in its own agent. It writes their results by its own right, as a leader does, and moves those
+// that a restore has brought from the servers' node to its agent.
 import type { Agent } from "../../agent/agent.ts";
+import type { OwnRight } from "../../agent/local/catalog-access.ts";
 import type { LocalCheckRegistration } from "../../agent/local/registration.ts";
+import { catalogRegister } from "../../endpoint/catalog.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { UrlCheck } from "../../state/tables/url-checks.ts";
 import { OperationalError, refused } from "../../types/error.ts";
-import { serviceMaintenanceId } from "../../types/maintenance.ts";
+import { isMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { quote } from "../../util/quote.ts";
 
 const UNCHECKED = "This Worker cannot check the restored URL";
 
 const moving = new WeakSet<Agent>();
+
+/** The agent has authorized each registration. A URL sends no heartbeats, so it could never bring a new token. */
+export const rightToUrls = (agent: Agent): OwnRight => ({
+  covers(id) {
+    const { state } = agent.local;
+    const record = state.services.get(id);
+    if (record?.source !== "remote" || record.service.Kind !== "") return false;
+    const checks = state.checksOf(id).filter(({ check }) => !isMaintenanceId(check.CheckID));
+    return checks.length > 0 && checks.every(({ spec }) => spec?.kind === "http");
+  },
+  async register(args) {
+    await agent.server.writes.run(newRequest(catalogRegister, args, askedBy("")));
+  },
+});
 
 /** Takes the restored URLs over, if there are any. A move that breaks off can be repeated. Never rejects. */
 export async function takeOverUrls(agent: Agent): Promise<void> {

@@ -26,6 +26,8 @@ export class Sleeper {
   before: (query: string, bindings: unknown[]) => void = () => {};
   /** The URLs that checks have asked for. */
   readonly probed: string[] = [];
+  /** What those URLs answer. */
+  probeStatus = 200;
   #awake: Promise<TestAgent> | null = null;
   #instances = 0;
 
@@ -61,7 +63,8 @@ export class Sleeper {
       alarmAt: (at: number | null): void => {
         if (at !== null) this.alarm = Math.min(this.alarm ?? Infinity, startMs + at);
       },
-      fetch: async ({ url }: Request): Promise<Response> => new Response(String(this.probed.push(url) > 0)),
+      fetch: async ({ url }: Request): Promise<Response> =>
+        new Response(String(this.probed.push(url) > 0), { status: this.probeStatus }),
     };
     const agent = await startTestAgent({
       log: new SqlLogStore(storage),

@@ -101,7 +101,8 @@ async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynce
   const dead = new Set(secrets.filter((_, at) => states[at] === "invalid"));
   return all
     .flatMap(({ Kind, ID, record }) => {
-      const isDead = secretsOf(record).every((secret) => dead.has(secret));
+      const needsToken = local.ownRight?.covers("check" in record ? record.check.ServiceID : ID) !== true;
+      const isDead = needsToken && secretsOf(record).every((secret) => dead.has(secret));
       const Reason = isDead ? "its token no longer resolves" : local.refusalOf(record);
       return Reason === undefined ? [] : [{ Kind, ID, Reason }];
     })
