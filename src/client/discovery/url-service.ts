@@ -41,20 +41,15 @@ export const sendUrl =
     });
   };
 
+/** The ID that `registerUrl` gives an instance. */
+export const defaultUrlId = (name: unknown, url: unknown): string => `${name}-${url}`.replace(/[:/]+/g, "-");
+
 /** Registers `url` with an HTTP check, and returns the instance's id. */
 export async function registerUrl(
   send: SendUrl,
   Name: string,
   url: string,
-  {
-    ID = `${Name}-${url}`.replace(/[:/]+/g, "-"),
-    checkPath,
-    Meta,
-    Check,
-    signal,
-    silenceMs,
-    ...service
-  }: UrlServiceOptions = {},
+  { ID = defaultUrlId(Name, url), checkPath, Meta, Check, signal, silenceMs, ...service }: UrlServiceOptions = {},
 ): Promise<string> {
   const [, scheme, Address, port, path] = URL_PARTS.exec(url) ?? [];
   if (!Address) throw new Error("registerUrl() needs http(s)://host:port/path");

@@ -17,6 +17,7 @@ import { refused } from "../../types/error.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { isLoopback } from "../../util/ip-address.ts";
+import { refuseNamesake } from "./default-ids.ts";
 
 /** The most that a check's URL, headers and body may take as JSON. */
 const SPEC_CHARS_MAX = 16_384;
@@ -57,6 +58,7 @@ export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
     // A server on storage sleeps. Its own agent outlives everything already, and runs its checks in rounds.
     if (state.isStored || state.formatVersion < urlChecks.formatVersion || cluster === undefined || isMigrating)
       return { answer: "unable" };
+    if (!args.takesOver) refuseNamesake(service, state.instance(URL_NODE, service.ID));
     // Servers that advertise loopback all share one machine.
     const isOneMachine = group.servers.some(
       ({ id, address }) => id === group.leader && isLoopbackUrl(`http://${address}`),

@@ -16,7 +16,7 @@ import { type HeldUrl, urlLookup, urlRegister } from "./endpoints.ts";
 import { deregister, isDenied, lookUp, lookUpIfLikely, readService, setMaintenance } from "./held-urls.ts";
 import { dropOldCopies } from "./old-copies.ts";
 import { rightToUrls, takeOverUrls } from "./on-worker.ts";
-import { registerUrl, returning } from "./register.ts";
+import { registerOnWorker, registerUrl, returning } from "./register.ts";
 import { registered, replaceUrls } from "./replacements.ts";
 
 /** Syncs can follow each other closely, and a server that sleeps pays for each question. */
@@ -43,20 +43,27 @@ export const urls: Feature = {
   ],
   endpoints: [urlRegister, appUrlRegister, urlLookup],
   attach(agent) {
-    agent.role.server?.add(sleeps(agent) ? onWorker(agent) : leading(agent));
-    return sleeps(agent) ? null : onAgent(agent);
+    if (sleeps(agent)) return onWorker(agent);
+    agent.role.server?.add(leading(agent));
+    return onAgent(agent);
   },
 };
 
 /** Such an agent is its whole datacenter, so what it holds outlives everything already. */
 const sleeps = ({ platform }: Agent): boolean => platform.tables !== undefined;
 
-function onWorker(agent: Agent): ServerPart {
+function onWorker(agent: Agent): FeaturePart {
   agent.local.ownRight = rightToUrls(agent);
   const takeOver = (): void => void takeOverUrls(agent);
   // An eviction may have cut the last move short.
   agent.local.afterSync.add(takeOver);
-  return { restoreDone: takeOver };
+  agent.server.add({ restoreDone: takeOver });
+  return {
+    wrap: ({ method, path, handle }) =>
+      `${method} ${path}` === "PUT /v1/agent/service/register"
+        ? (c) => (c.query.has("prefer-servers") ? registerOnWorker(agent, c, () => handle(c)) : handle(c))
+        : handle,
+  };
 }
 
 function leading(agent: Agent): ServerPart {

@@ -22,6 +22,7 @@ import { URL_NODE } from "../../types/url-node.ts";
 import { raw } from "../../util/decode-json.ts";
 import { isLoopback } from "../../util/ip-address.ts";
 import { appUrlRegister } from "./app-urls.ts";
+import { hasDefaultId, refuseNamesake, unlessNamesake } from "./default-ids.ts";
 import { type Declined, type HeldUrl, isLoopbackUrl, urlRegister } from "./endpoints.ts";
 import { deregister, hasNoUrls, isDenied, lookUp, QUICK_MS, viaOf } from "./held-urls.ts";
 import { stopReplacing } from "./replacements.ts";
@@ -48,10 +49,23 @@ export function isOfThisMachine({ config }: Agent, spec: CheckSpec): boolean {
   return isLoopbackUrl(spec.url) && !(config.server && isLoopback(config.advertiseAddress));
 }
 
+async function definitionIn(agent: Agent, c: Context): Promise<ServiceDefinition> {
+  const body = await c.json(raw, "Request decode failed", agent.config.limits.httpRequestBytesMax);
+  return c.converted(() => decodeServiceDefinition(body, { source: "http" }));
+}
+
+/** Serves a registration on a Worker, where the agent's own route takes it. */
+export async function registerOnWorker(agent: Agent, c: Context, handle: () => Reply | Promise<Reply>): Promise<Reply> {
+  return unlessNamesake(agent, c, await definitionIn(agent, c), handle);
+}
+
 /** Serves a registration. @param mayStay lets the agent check what the servers do not. Otherwise that is a conflict. */
 export async function registerUrl(agent: Agent, c: Context, mayStay: boolean): Promise<Reply> {
-  const body = await c.json(raw, "Request decode failed", agent.config.limits.httpRequestBytesMax);
-  const definition = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
+  const definition = await definitionIn(agent, c);
+  return unlessNamesake(agent, c, definition, () => place(agent, c, definition, mayStay));
+}
+
+async function place(agent: Agent, c: Context, definition: ServiceDefinition, mayStay: boolean): Promise<Reply> {
   if (!mayStay) await c.act(authorize, [toRegister(definition.name)]);
   const url = registrationOf(agent, definition, c.query.has("take-over"));
   const outcome = url.checks.length === 0 ? "local" : await offer(agent, c, url);
@@ -63,6 +77,7 @@ export async function registerUrl(agent: Agent, c: Context, mayStay: boolean): P
   if (!mayStay) throw new OperationalError("conflict", `${why}. Register it with an agent`);
   // A caller without rights must not wait for servers that are away, since it never had to.
   const held = outcome !== "unable" ? await lookUp(agent, c, definition.id, QUICK_MS).catch(() => null) : null;
+  if (!url.takesOver) refuseNamesake(url.service, held?.service);
   await keepHere(agent, c, definition, held && !isAnothers(held.service, held.via, url) ? held : null);
   // Few callers read the header, and these are not what they expect.
   if (outcome === "full" || outcome === "share" || held !== null) agent.log.warn(why, { service: definition.id });
@@ -99,6 +114,9 @@ async function offer(agent: Agent, c: Context, url: UrlRegistration): Promise<tr
   try {
     const hasNode = await mayWriteNode(c);
     if (!hasNode && !agent.config.server) return "rights";
+    // A leader of 0.8.0 would replace a namesake.
+    if (!url.takesOver && hasDefaultId(url.service))
+      refuseNamesake(url.service, (await lookUp(agent, c, url.service.ID))?.service);
     await stopReplacing(agent, url.service.ID);
     const outcome = await (hasNode
       ? agent.route.command(newRequest(urlRegister, url, c.originIn("")))

@@ -1,5 +1,6 @@
 // Services outside any agent: a URL, or a registration in the catalog.
 import { URL_PARTS } from "../../../client/discovery/instance.ts";
+import { defaultUrlId } from "../../../client/discovery/url-service.ts";
 import { registerBody } from "../../../http/routes/catalog-body.ts";
 import { durationText, list, map, object, string } from "../../../util/decode-json.ts";
 import { quote } from "../../../util/quote.ts";
@@ -25,9 +26,6 @@ const REFUSALS: Refusals = new Map([
   ["Token", "tokens are never in the folder: remove this field"],
   ["SkipNodeUpdate", "the stack owns the nodes that it names: remove this field"],
 ]);
-
-/** The ID that the client's `registerUrl` gives an instance. */
-export const defaultUrlId = (name: unknown, url: unknown): string => `${name}-${url}`.replace(/[:/]+/g, "-");
 
 /** Reads one service or node. */
 export function readService(layer: Layer, spot: Spot, fileName?: string): void {

@@ -1,4 +1,5 @@
 // Writes records as a folder's files, so that reading them gives the same records on every system.
+import { defaultUrlId } from "../../../client/discovery/url-service.ts";
 import { isUtf8, text, utf8 } from "../../../util/bytes.ts";
 import { isObject } from "../../../util/is-object.ts";
 import { stringifyJson } from "../../../util/json.ts";
@@ -6,7 +7,6 @@ import { bodyWith, valueOfKey } from "../secrets.ts";
 import { type RecordBody, idOf, type Named, type StackRecord } from "../types.ts";
 import { foldedPath, isPortable } from "./file-names.ts";
 import { fileOfValue, survivesInFile } from "./file-values.ts";
-import { defaultUrlId } from "./services.ts";
 import { hasOnly } from "./source.ts";
 
 /** Windows allows 260 for the whole path, which includes that of the folder. */

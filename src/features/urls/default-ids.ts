@@ -1,0 +1,67 @@
+// A default ID has a dash for each colon and slash, so two URLs can have the same one. Neither may replace the other.
+import { toRegister } from "../../acl/rights.ts";
+import { authorize } from "../../agent/actions/action.ts";
+import type { Agent } from "../../agent/agent.ts";
+import { serviceRegistration } from "../../agent/local/registration.ts";
+import { defaultUrlId } from "../../client/discovery/url-service.ts";
+import type { ServiceDefinition } from "../../config/definitions/service-definition.ts";
+import type { Context } from "../../http/handler-context.ts";
+import type { Reply } from "../../http/reply.ts";
+import { fold } from "../../state/row-key.ts";
+import { invalid } from "../../types/error.ts";
+import type { NodeService } from "../../types/records.ts";
+import { quote } from "../../util/quote.ts";
+
+type UrlInstance = Pick<NodeService, "ID" | "Service" | "Address" | "Port" | "Meta">;
+
+/** The URL that `registerUrl` was given, in one spelling. */
+function urlOf({ Address, Meta }: UrlInstance, port: string): string {
+  const host = Address.includes(":") ? `[${Address}]` : Address;
+  return `${Meta?.["scheme"]}://${fold(host)}${port}${Meta?.["base_path"] ?? ""}`;
+}
+
+const fullUrlOf = (service: UrlInstance): string => urlOf(service, `:${service.Port}`);
+
+/** True if the instance has the ID that `registerUrl` makes from its URL. */
+export const hasDefaultId = (service: UrlInstance): boolean =>
+  [urlOf(service, ""), fullUrlOf(service)].some((url) => fold(defaultUrlId(service.Service, url)) === fold(service.ID));
+
+/** @throws OperationalError if `service` would replace another URL only because their default IDs are the same. */
+export function refuseNamesake(service: UrlInstance, held: UrlInstance | null | undefined): void {
+  if (!held || !hasDefaultId(service) || !hasDefaultId(held)) return;
+  if (fullUrlOf(service) === fullUrlOf(held)) return;
+  throw invalid(`Another URL has the same default ID, ${quote(service.ID)}: give this one an ID of its own`);
+}
+
+/** The registrations under way, by agent and folded ID. */
+const underWay = new WeakMap<Agent, Map<string, UrlInstance[]>>();
+
+/**
+ * Runs a registration, unless the agent has a namesake of its URL or is registering one. A stack may replace any.
+ * @throws OperationalError
+ */
+export async function unlessNamesake(
+  agent: Agent,
+  c: Context,
+  definition: ServiceDefinition,
+  register: () => Reply | Promise<Reply>,
+): Promise<Reply> {
+  const { service } = serviceRegistration(definition, "remote");
+  if (c.query.has("take-over") || !hasDefaultId(service)) return register();
+  await c.act(authorize, [toRegister(service.Service)]);
+  await agent.local.load();
+  const id = fold(service.ID);
+  const all = underWay.getOrInsertComputed(agent, () => new Map());
+  const others = all.get(id) ?? [];
+  refuseNamesake(service, others[0]);
+  for (const [each, record] of agent.local.state.services)
+    if (fold(each) === id) refuseNamesake(service, record.service);
+  all.set(id, others);
+  others.push(service);
+  try {
+    return await register();
+  } finally {
+    others.pop();
+    if (others.length === 0) all.delete(id);
+  }
+}
