@@ -45,6 +45,8 @@ export interface ServerAdmission {
   readonly nodeId: string;
   readonly tokens: MachineTokens;
   readonly proof: string;
+  /** The group lists its node ID as a voter, and it has lost that voter's log. */
+  readonly hasLostLog?: boolean;
 }
 
 /** The reply to `Join`. */

@@ -9,7 +9,7 @@ import { fold } from "../../../state/row-key.ts";
 import { OperationalError, refused } from "../../../types/error.ts";
 import { utf8, uuid } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
-import { record, text } from "../../../util/shape-check.ts";
+import { flag, optional, record, text } from "../../../util/shape-check.ts";
 import { holderOf, removeHolder } from "../free-name.ts";
 import type { MachineTokens, ServerAdmission } from "../join-and-renew-calls.ts";
 import { roleOf } from "../lock-out/check-request.ts";
@@ -26,6 +26,7 @@ const admissionForm = record<ServerAdmission>({
   nodeId: text,
   tokens: record<MachineTokens>({ agent: text, dns: text }),
   proof: text,
+  hasLostLog: optional(flag),
 });
 
 /** Shows that the sender has the agent CA's key, as only servers do. */
@@ -48,6 +49,9 @@ export async function admitServer(agent: Agent, signer: Signer, asked: ServerAdm
     if (voter !== undefined) await server.group.change({ kind: "remove", id: voter.id });
     await removeHolder(agent, node, earlier);
   }
+  // With a fixed node ID, it is its own predecessor. It gets a log only as a new server, which has no vote at first.
+  if (asked.hasLostLog === true && server.group.servers.some(({ id, voter }) => id === nodeId && voter))
+    await server.group.remove(nodeId);
   await replaceTokens(agent, node, proof, tokens);
   return signer.keeper.rotation?.server?.roster ?? [];
 }

@@ -45,9 +45,11 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
         // The operator's own settings may name other tokens.
         const settings = await readOwn(platform.blobs, FILES.settings);
         const { tokens } = (JSON.parse(settings) as { acl: { tokens: MachineTokens } }).acl;
-        const asked = { node, nodeId, tokens, proof: admissionProof(signer, node, tokens) };
+        const { hasLostLog } = directory;
+        const asked = { node, nodeId, tokens, proof: admissionProof(signer, node, tokens), hasLostLog };
         await signer.keeper.takeRoster(await askToAdmit(platform.peers, others[turn++ % others.length]!, asked));
-        return await platform.blobs.delete(FILES.awaitsAdmission);
+        // Without a log, it may yet find that the group counts on one.
+        if (server.hasRaftState) return await platform.blobs.delete(FILES.awaitsAdmission);
       } catch (error) {
         if (messageOf(error) !== said && !signal.aborted) log.warn("waiting for this server's tokens", { error });
         said = messageOf(error);
