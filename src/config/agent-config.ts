@@ -47,8 +47,15 @@ export function buildConfig(input: ConfigInput): ConfigResult {
   const reader = new SettingReader(configKeys, merged.settings, errors, merged.places);
   const dev = input.flags?.dev ?? false;
   const takeOverDir = input.flags?.values.string("take-over") ?? "";
-  const secretDigest = input.flags?.secretDigest ?? "";
-  const values: Record<string, unknown> = { dev, takeOverDir, secretDigest, hubUrl: "", settings: merged.settings };
+  const { secretDigest = "", secretTokenHash = "" } = input.flags ?? {};
+  const values: Record<string, unknown> = {
+    dev,
+    takeOverDir,
+    secretDigest,
+    secretTokenHash,
+    hubUrl: "",
+    settings: merged.settings,
+  };
   const resolver = new AddressResolver(reader, input.interfaces);
   let addresses: AgentAddresses | undefined;
   const context: RowContext = {

@@ -221,6 +221,7 @@ export interface AgentFlags {
   localConfig?: { text: string; dir: string };
   /** See `AgentConfig`. */
   secretDigest?: string;
+  secretTokenHash?: string;
 }
 
 /** Parses the arguments after `agent`. `help` is true if the user only asked for help. */

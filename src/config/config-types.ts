@@ -17,6 +17,8 @@ export interface AgentConfig extends ValuesOf<AgentRows> {
   takeOverDir: string;
   /** Identifies the `PROCONSUL_SECRET` that the agent was started with, or "". */
   secretDigest: string;
+  /** The `secretHash` of that secret's management token. "" unless it is the current secret of these servers. */
+  secretTokenHash: string;
   /** The URL through which a client agent joins its datacenter, `https://host[:port]`. "" if it uses a pool. */
   hubUrl: string;
   /** The merged settings behind this configuration. A reload compares them. */

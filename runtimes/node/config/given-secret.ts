@@ -1,5 +1,7 @@
 // Reads the secret that an agent was started with, and says whether it fits the agent's data.
 import { existsSync, readFileSync, statSync } from "node:fs";
+import { secretHash } from "../../../src/acl/hash.ts";
+import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { fileText } from "../../../src/config/file-text.ts";
 import type { SigningHost } from "../../../src/features/setup/agent-ca.ts";
 import { FILES, parseOwn } from "../../../src/features/setup/init-files.ts";
@@ -23,6 +25,15 @@ const FILE_BYTES_MAX = 1024 * 1024;
 /** Stands for the digest, so that `doctor` reports the agent. */
 const UNREADABLE = "unreadable";
 
+/** What an agent keeps of its secret. */
+export type SecretMarks = Pick<AgentConfig, "secretDigest" | "secretTokenHash">;
+
+/** @param isCurrent false for a wrong or outdated secret, whose token may be in other hands */
+const marksOf = (secret: SetupSecret, isCurrent: boolean): SecretMarks => ({
+  secretDigest: digestOfSecret(secret),
+  secretTokenHash: isCurrent && secret.server?.managementToken ? secretHash(secret.server.managementToken) : "",
+});
+
 /** @param name the variable, whose value is the secret or its path. @throws OperationalError without the secret */
 export function readSecret(name: string, value: string): SetupSecret {
   try {
@@ -45,8 +56,8 @@ function fileAt(path: string): string {
   throw refused(`${path} is not the file of a secret: use server.env or client.env`);
 }
 
-/** For an agent that has data. Prints what is wrong with the secret, and returns its digest. */
-export function checkSecret(name: string, value: string, own: { dataDir: string; authorities: string }): string {
+/** For an agent that has data. Prints what is wrong with the secret. */
+export function checkSecret(name: string, value: string, own: { dataDir: string; authorities: string }): SecretMarks {
   const warn = (what: string): void =>
     print(`==> ${what}. This agent uses its data, but could not join again without it. ${GET_CURRENT}.\n`);
   let secret: SetupSecret;
@@ -54,28 +65,29 @@ export function checkSecret(name: string, value: string, own: { dataDir: string;
     secret = readSecret(name, value);
   } catch (error) {
     warn(messageOf(error));
-    return UNREADABLE;
+    return { secretDigest: UNREADABLE, secretTokenHash: "" };
   }
   const file = `${own.dataDir}/${FILES.rotation}`;
   const generation = existsSync(file)
     ? parseOwn(FILES.rotation, readFileSync(file, "utf8"), rotationForm).generation
     : 0;
   // A later one is right: this agent was off during that rotation, and catches up.
-  if (secret.generation <= generation && !isOfAuthority(asInvitation(secret), own.authorities))
+  const isOwn = isOfAuthority(asInvitation(secret), own.authorities);
+  if (secret.generation <= generation && !isOwn)
     warn(`The secret in ${name} is wrong: it is for another datacenter than the one of ${own.dataDir}`);
   else if (secret.generation < generation) warn(`The secret in ${name} is outdated by a lock-out or a rotation`);
-  return digestOfSecret(secret);
+  return marksOf(secret, isOwn && secret.generation >= generation);
 }
 
-/** For an agent without data. Returns the secret's digest. @throws OperationalError */
+/** For an agent without data. @throws OperationalError */
 export async function setUp(
   secret: SetupSecret,
   request: SecretRequest,
   clock: JoinClock & SigningHost,
-): Promise<string> {
+): Promise<SecretMarks> {
   const { setUpFrom } = await import("../../../src/features/setup/secrets/set-up.ts");
   const { nodeInstaller } = await import("../cli/init-installer.ts");
   await setUpFrom(secret, request, nodeInstaller(), clock, (why) => print(`==> Waiting to join: ${why}\n`));
   if (secret.server === null) print(`==> Joined ${secret.datacenter} as client agent ${request.config.nodeName}.\n`);
-  return digestOfSecret(secret);
+  return marksOf(secret, true);
 }

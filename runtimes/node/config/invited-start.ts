@@ -13,6 +13,7 @@ import { ADOPTING, CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../..
 import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../../src/features/setup/secrets/variables.ts";
 import { refused } from "../../../src/types/error.ts";
 import { readConfig } from "./files.ts";
+import type { SecretMarks } from "./given-secret.ts";
 import { print } from "../telemetry/log-output.ts";
 
 const FOLDER = "init";
@@ -56,17 +57,17 @@ export async function securedStart(
         "Use -data-dir instead of -dev, or unset the variable",
     );
   const hasSecret = name !== undefined && name !== VARIABLE;
-  const secretDigest = hasSecret ? await useSecret(config, flags, name, given.get(name) as string) : "";
+  const marks = hasSecret ? await useSecret(config, flags, name, given.get(name) as string) : {};
   const dir = await invitedConfigDir(config, given.get(VARIABLE));
   if (dir === null && !hasSecret && !holds(config, FOLDER)) return null;
   const configPaths = dir === null || flags.configPaths.includes(dir) ? flags.configPaths : [dir, ...flags.configPaths];
   // init.hcl cannot name the address of a container, which gets a new one at each start.
   const sources = holds(config, FOLDER) ? [setting("-bind", { addresses: { https: config.bindAddress } })] : [];
-  return { flags: { ...flags, configPaths, secretDigest }, sources };
+  return { flags: { ...flags, configPaths, ...marks }, sources };
 }
 
-/** Returns the secret's digest. An agent that has data starts whatever is wrong with the secret. */
-async function useSecret(config: AgentConfig, flags: AgentFlags, name: string, value: string): Promise<string> {
+/** An agent that has data starts whatever is wrong with the secret. */
+async function useSecret(config: AgentConfig, flags: AgentFlags, name: string, value: string): Promise<SecretMarks> {
   if (config.bootstrap)
     throw refused(
       `With ${name}, -bootstrap and -bootstrap-expect=1 are refused: a server that lost its disk would start a second ` +

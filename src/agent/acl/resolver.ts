@@ -1,6 +1,7 @@
 // Turns tokens into rights for the gate. It picks the source: the `agent_recovery` token, the server's own store, or
 // another agent. See DESIGN.md.
 import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
+import { secretHash } from "../../acl/hash.ts";
 import { aclNotBootstrapped, aclNotFound } from "../../acl/permission-denied.ts";
 import type { TokenSecret, Rights } from "../../acl/rights.ts";
 import { RuleCache } from "../../acl/rule-cache.ts";
@@ -233,12 +234,19 @@ export class TokenResolver implements RightsResolver {
     const agent = this.#agent;
     const { acl } = agent.config;
     this.#unloaded ??= new UnloadedRights(agent);
-    if (isSameSecret(secret, acl.tokens.initialManagement)) {
-      const rules = [OPERATOR_RULE, INSPECTION_RULE];
-      return (this.#rescuer ??= new TokenRights(agent, this.rules.compile(rules, acl), "initial-management"));
-    }
+    const rescuer = this.#rescuerOf(secret);
+    if (rescuer !== null) return rescuer;
     if (store.isInitialized || acl.defaultPolicy !== "allow") return this.#unloaded;
     return (this.#uninitialized ??= new TokenRights(agent, defaultRules(acl), ANONYMOUS_ACCESSOR_ID));
+  }
+
+  /** The rights to inspect and repair a server without a leader, for a management token that it was started with. */
+  #rescuerOf(secret: string): TokenRights | null {
+    const agent = this.#agent;
+    const { acl, secretTokenHash } = agent.config;
+    if (!isSameSecret(secret, acl.tokens.initialManagement) && secretHash(secret) !== secretTokenHash) return null;
+    const rules = [OPERATOR_RULE, INSPECTION_RULE];
+    return (this.#rescuer ??= new TokenRights(agent, this.rules.compile(rules, acl), "initial-management"));
   }
 
   #cached(secret: string): TokenRights | null {
@@ -255,7 +263,8 @@ export class TokenResolver implements RightsResolver {
     const startedMs = timers.now;
     const rights = this.#store?.resolve(secret) ?? null;
     if (rights !== null) this.#times.add(timers.now - startedMs);
-    return rights;
+    // A fenced server creates no tokens, so its store may have none that could end the fence.
+    return rights ?? (this.#server?.fence ? this.#rescuerOf(secret) : null);
   }
 
   async #fetch(fetch: FetchToken, secret: string): Promise<ResolvedToken | null> {

@@ -109,13 +109,52 @@ test("wiped servers join again, form no second cluster, and bring no deleted tok
   for (const server of empty) fleet.startServer(server);
   for (const server of empty) await untilLogged(server, WAITS);
   assert.equal((await s2.api("PUT", "kv/a", fleet.token)).status, 500);
-  // A restarted server without a leader knows no other token.
+  // A restarted server without a leader knows only the tokens that it was started with.
   fleet.startServer(s1, fleet.secrets, [`-hcl=acl { tokens { initial_management = "${token}" } }`]);
   await untilLogged(s2, /returned without data, and the data is still on s1/);
   await s1.until("it recovers", async () => (await fleet.run(s1, "operator raft recover", token)).code === 0);
   await fleet.untilVoters(s1, [s1, ...empty], token);
   assert.equal((await s2.api("GET", "kv/kept", token)).status, 200);
   assert.equal((await s2.api("GET", "acl/token/self", fleet.token)).status, 403);
+});
+
+test("a wiped server with a fixed node ID joins again", OPTIONS, async (t) => {
+  const fleet = await Fleet.create(t);
+  const s1 = await fleet.machine("s1");
+  const s2 = await fleet.machine("s2");
+  const s3 = await fleet.machine("s3");
+  const fixed = ["-node-id=00000000-0000-4000-8000-000000000003"];
+  for (const server of [s1, s2, s3]) fleet.startServer(server, fleet.secrets, server === s3 ? fixed : []);
+  await fleet.untilVoters(s1, [s1, s2, s3]);
+  assert.equal((await s1.api("PUT", "kv/kept", fleet.token, {})).status, 200);
+  await wipe(s3);
+  fleet.startServer(s3, fleet.secrets, fixed);
+  await s3.until("it has the log", async () => (await s3.api("GET", "status/ready?stale", "")).status === 200);
+  await fleet.untilVoters(s1, [s1, s2, s3]);
+  await s1.kill();
+  await s3.until(
+    "its vote counts",
+    async () => (await s3.api("GET", "kv/kept?consistent", fleet.token)).status === 200,
+  );
+});
+
+test("a restarted survivor recovers the quorum with the management token of its secret", OPTIONS, async (t) => {
+  const fleet = await Fleet.create(t);
+  const [s1, s2, s3] = await fleet.formed();
+  await Promise.all([s1, s2, s3].map((server) => server.kill()));
+  const others = await fleet.makeSecrets("others");
+  const foreign = readFileSync(join(others, "management.token"), "utf8").trim();
+  const planFor = async (token: string) => (await s1.api("GET", "operator/raft/recovery", token)).text;
+  fleet.startServer(s1, others);
+  await s1.until("a wrong secret's token is refused", async () =>
+    /cannot check this token/.test(await planFor(foreign)),
+  );
+  await s1.kill();
+  fleet.startServer(s1);
+  await s1.until("another token is refused", async () => /cannot check this token/.test(await planFor(foreign)));
+  const { code, err } = await fleet.run(s1, "operator raft recover");
+  assert.equal(code, 0, err);
+  await s1.until("it serves", async () => (await s1.api("PUT", "kv/a", fleet.token)).status === 200);
 });
 
 test("a client agent's secret takes only free names, and those of dead client agents", OPTIONS, async (t) => {
