@@ -154,6 +154,7 @@ export interface Replies {
   "POST /v1/operator/raft/transfer-leader": { Success: boolean };
   "GET /v1/operator/raft/recovery": api.RaftRecoveryPlan;
   "PUT /v1/operator/raft/recovery": api.RaftRecoveryPlan;
+  "PUT /v1/operator/raft/keep": void;
   "GET /v1/operator/autopilot/configuration": api.AutopilotConfiguration;
   "PUT /v1/operator/autopilot/configuration": boolean;
   "GET /v1/operator/autopilot/health": Status<200 | 429, shown.AutopilotHealth>;

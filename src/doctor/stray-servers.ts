@@ -1,5 +1,5 @@
 // Servers that have become a cluster of their own. They explain a low failure tolerance, and hide no other cause.
-import { strayRemedy } from "../types/stray-server.ts";
+import { keepRemedy, strayRemedy } from "../types/stray-server.ts";
 import { type Facts, Unknown } from "./facts.ts";
 import type { Cause } from "./first-causes.ts";
 
@@ -9,6 +9,6 @@ export const strayServers = ({ agent }: Facts): Cause[] =>
     Check: "stray-server",
     Severity: "critical",
     Problem: `The server ${Name} (${Address}) belongs to another cluster than ${From}, and lacks that cluster's data.`,
-    Remedy: `${strayRemedy(Name)}.`,
+    Remedy: `${strayRemedy(Name)}. ${keepRemedy(Name)}.`,
     Commands: [],
   }));

@@ -16,8 +16,8 @@ export interface ClusterIdentity extends Peer {
   readonly name: string;
   /** "" if it has none yet. */
   readonly cluster: string;
-  /** The servers of its Raft configuration. */
-  readonly servers: readonly (Peer & { readonly voter?: boolean })[];
+  /** The servers of its Raft configuration. A node name is "" if it is not known. */
+  readonly servers: readonly (Peer & { readonly voter?: boolean; readonly name?: string })[];
   readonly isLeading?: boolean;
   readonly hasLeader?: boolean;
   /** The ID is in Raft's configuration. */

@@ -44,6 +44,7 @@ const AT_ONE_AGENT = [
   "acl set-agent-token",
   "authority replace",
   "connect envoy",
+  "operator raft keep",
   "operator raft recover",
   "services deregister",
   "services register",

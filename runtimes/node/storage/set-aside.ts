@@ -5,7 +5,7 @@ import { JOIN_AS_NEW_FILE } from "../../../src/types/join-as-new.ts";
 import { type FileSystem, nodeFileSystem, storageError } from "./file-system.ts";
 
 const OF_THE_GROUP =
-  /^(?:raft|node-id|cluster-id|recovery|founders|server_metadata\.json|(?:snapshots|backups|journal|replaced)%2F.*)$/;
+  /^(?:raft|node-id|cluster-id|fence|recovery|founders|server_metadata\.json|(?:snapshots|backups|journal|replaced)%2F.*)$/;
 
 /**
  * Call it with the data directory's lock. The request is deleted last, so the next start finishes after a crash.

@@ -54,7 +54,10 @@ export const readiness: AgentAction<{ readonly isStale: boolean; readonly wantsN
     if (role.server?.reads.catchUp.isDone === false)
       throw notReady("no-leader", "this server has not caught up with a leader since its start");
     if (role.server?.fence)
-      throw notReady("no-leader", 'another cluster counts on this server: run "proconsul doctor"');
+      throw notReady(
+        "no-leader",
+        'another cluster counts on this server: start it afresh, or run "proconsul operator raft keep". "proconsul doctor" says more',
+      );
     if (isStale && role.server !== null) return;
     const isOpen = await unlessLost(probe(agent, isStale), (giveUp) => {
       const timer = timers.after(PROBE_MS_MAX, () => giveUp(noLeader()));

@@ -1,9 +1,9 @@
-// Actions that recover from a lost quorum. They run on the server that was asked, because there is no leader.
+// Actions that recover from a lost quorum or end a fence. They run on the server that was asked, because there is no leader.
 import { toRead, toWrite } from "../../acl/rights.ts";
 import type { ServerGroup } from "../../endpoint/server-group.ts";
 import type { RaftMembers } from "../../server/group/operator-raft.ts";
 import type { RecoveryPlan } from "../../server/group/recovery-plan.ts";
-import { OperationalError } from "../../types/error.ts";
+import { OperationalError, refused } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "./action.ts";
 
@@ -29,6 +29,17 @@ export const recoveryRun: AgentAction<{ lead: string; index: number }, unknown> 
   async run(agent, { lead, index }) {
     const group = ownGroup(agent);
     return recoveryShape(await group.recovery.recover(lead, index), group);
+  },
+};
+
+/** Keeps a fenced server as a cluster of its own. */
+export const keepStray: AgentAction<null, void> = {
+  ...LOCAL_WRITE,
+  name: "recovery.keep",
+  needs: () => [toWrite("operator")],
+  run(agent) {
+    if (!agent.config.server) throw refused("this agent is a client: ask the HTTP API of the stray server itself");
+    return agent.serverRole.forming.strays.keep();
   },
 };
 

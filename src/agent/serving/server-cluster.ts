@@ -56,13 +56,15 @@ export class ServerCluster {
   /** What this server says of itself. */
   get own(): ClusterIdentity {
     const { config, server } = this.#options;
+    // After a restart, the pool may lack a dead server.
+    const nameOf = (id: string): string => server.group.nameOf(id) || (server.state.nodeById(id)?.Node ?? "");
     return {
       id: config.nodeId,
       address: serverAddress(config),
       name: config.nodeName,
       // No agent's ID equals this one, so those that had adopted a fenced server give it up.
       cluster: server.fence === null ? this.value : `fenced ${this.value}`,
-      servers: server.hasRaftState ? server.group.servers : [],
+      servers: server.hasRaftState ? server.group.servers.map((each) => ({ ...each, name: nameOf(each.id) })) : [],
       isLeading: server.leading,
       hasLeader: server.leader !== null,
       isInLog: this.isInLog,

@@ -1,26 +1,58 @@
 // A voter that returns empty may bootstrap a cluster alone, where its callers would miss keys and get locks that are
-// held. So it serves nothing but explicitly stale reads while the leader of another cluster lists it as a voter. It
-// asks that leader itself, because anybody in the pool can make the claim.
+// held. So it serves nothing but explicitly stale reads once the leader of another cluster has listed it as a voter. It
+// asks that leader itself, because anybody in the pool can make the claim. Neither silence nor a restart ends that.
+import { decode, encode } from "../../codec/value.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/peer-calls.ts";
 import { type ClusterIdentity, askCluster } from "../../rpc/which-cluster.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { Server } from "../../server/server.ts";
-import { OperationalError } from "../../types/error.ts";
+import { fold } from "../../state/row-key.ts";
+import { OperationalError, refused } from "../../types/error.ts";
 import { claimedWarning, strayWarning } from "../../types/stray-server.ts";
-import { text, utf8 } from "../../util/bytes.ts";
+import { flag, list, record, text } from "../../util/shape-check.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import type { ServerCluster } from "./server-cluster.ts";
 
 const ASK_MS = 1000;
-/** A leader's word lasts this long, which covers an election in its cluster. */
-const LASTS_MS = 10_000;
 const ASKED_MAX = 16;
+const BLOB = "fence";
 
-/** Holds the addresses that are being asked, so that a restart opens no gap. */
-const BLOB = "claimed-by";
+/** What a leader has confirmed. */
+interface FenceRecord {
+  /** This server's cluster ID at that time. */
+  readonly own: string;
+  /** The other cluster's ID, the name of its leader, and the addresses of its servers. */
+  readonly cluster: string;
+  readonly leader: string;
+  readonly addresses: readonly string[];
+  /** That cluster knew this server by more than its address, so only an operator ends the fence. */
+  readonly isKnown: boolean;
+  /** An operator has kept this server as a cluster of its own. */
+  readonly isKept: boolean;
+}
+
+const recordForm = record<FenceRecord>({
+  own: text,
+  cluster: text,
+  leader: text,
+  addresses: list(text),
+  isKnown: flag,
+  isKept: flag,
+});
+
+/** A file that cannot be understood still shows that there was a fence. */
+function parse(bytes: Uint8Array): FenceRecord {
+  const damaged = { own: "", cluster: "", leader: "another server", addresses: [], isKnown: true, isKept: false };
+  try {
+    const stored = decode(bytes) as FenceRecord;
+    return recordForm(stored) === null ? stored : damaged;
+  } catch {
+    return damaged;
+  }
+}
 
 /** The dependencies of `StrayFence`. */
 export interface StrayFenceOptions extends Pick<ServerOptions, "log">, AgentBasics {
@@ -34,8 +66,11 @@ export interface StrayFenceOptions extends Pick<ServerOptions, "log">, AgentBasi
 export class StrayFence implements ServerPart {
   readonly #options: StrayFenceOptions;
   /** The addresses of the other cluster's servers. Empty while nobody is asked. */
-  addresses: readonly string[] = [];
-  #confirmedMs = -Infinity;
+  #addresses: readonly string[] = [];
+  #record: FenceRecord | null = null;
+  /** What the disk has. */
+  #stored: FenceRecord | null = null;
+  #saving: Promise<unknown> = Promise.resolve();
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -46,22 +81,22 @@ export class StrayFence implements ServerPart {
   async load(): Promise<void> {
     const { platform, lan } = this.#options;
     // Nobody can claim a Worker, which would pay for this read at each wake-up.
-    const kept = lan.gossip === null ? null : await platform.blobs.read(BLOB);
-    if (kept !== null) this.addresses = text(kept).split("\n").slice(0, ASKED_MAX);
+    const bytes = lan.gossip === null ? null : await platform.blobs.read(BLOB);
+    if (bytes !== null) this.#record = this.#stored = parse(bytes);
   }
 
   started(): void {
-    if (this.addresses.length === 0) return;
-    this.#confirmedMs = this.#options.timers.now;
     this.#set();
-    void this.#round();
+    if (this.#holding !== null) this.#askToo(this.#holding.addresses);
+  }
+
+  groupChanged(): void {
+    this.#set();
   }
 
   /** Called when a server of another cluster says that it counts on this one. */
   claimedBy(other: ClusterIdentity): void {
-    if (this.addresses.length > 0 || !this.#mayBeStray) return;
-    this.#follow(other);
-    void this.#round();
+    if (this.#mayBeFenced) this.#askToo(this.#addressesOf(other));
   }
 
   stop(): void {
@@ -69,63 +104,145 @@ export class StrayFence implements ServerPart {
     this.#options.timers.cancel(this.#timer);
   }
 
-  /**
-   * It bootstrapped its group alone, and nobody has joined since. A cluster that has had several voters is never
-   * fenced.
-   */
+  /** The name of the leader whose word has fenced this server. Null if it is not fenced. */
+  get fencedBy(): string | null {
+    return this.#holding?.leader ?? null;
+  }
+
+  /** The decision is about this cluster. A later one on the same disk can be fenced again. */
+  get isKept(): boolean {
+    return this.#record?.isKept === true && this.#record.own === this.#options.cluster.value;
+  }
+
+  /** Ends the fence for good. @throws OperationalError if there is none, or if the disk fails. */
+  async keep(): Promise<void> {
+    if (this.isKept) return;
+    const holding = this.#holding;
+    if (holding === null) throw refused("this server is not fenced: ask the HTTP API of the stray server itself");
+    const kept = { ...holding, own: this.#options.cluster.value, isKept: true };
+    await this.#inTurn(async () => {
+      await this.#write(kept);
+      this.#record = kept;
+    });
+    this.#set();
+  }
+
+  /** It bootstrapped its group alone, and nobody has joined since. So no claim stops a cluster of several servers. */
   get #mayBeStray(): boolean {
     const { server } = this.#options;
     return server.alone && server.raft.configurationIndex === 1;
   }
 
-  #follow({ address, servers }: ClusterIdentity): void {
-    const { own } = this.#options.cluster;
-    const all = new Set([address, ...servers.map((each) => each.address)]);
-    this.#keep([...all].filter((each) => each !== own.address && !each.includes("://")).slice(0, ASKED_MAX));
+  get #mayBeFenced(): boolean {
+    return this.#holding !== null || (this.#mayBeStray && !this.isKept);
   }
 
-  #keep(addresses: readonly string[]): void {
-    const { platform, log } = this.#options;
-    const lines = addresses.toSorted().join("\n");
-    if (lines === this.addresses.toSorted().join("\n")) return;
-    this.addresses = addresses;
-    const saving = lines === "" ? platform.blobs.delete(BLOB) : platform.blobs.write(BLOB, utf8(lines));
-    saving.catch((error: unknown) => log("warn", `failed to write ${BLOB}`, { error }));
+  /** The fence in force. It outlasts the loss of the log, unless the server has then joined others. */
+  get #holding(): FenceRecord | null {
+    const found = this.#record;
+    if (found === null || found.isKept) return null;
+    const { server, cluster } = this.#options;
+    return server.hasRaftState && (this.#mayBeStray || found.own === cluster.value) ? found : null;
+  }
+
+  #addressesOf({ address, servers }: ClusterIdentity): string[] {
+    const own = this.#options.cluster.own.address;
+    const all = new Set([address, ...servers.map((each) => each.address)]);
+    return [...all].filter((each) => each !== own && !each.includes("://")).slice(0, ASKED_MAX);
+  }
+
+  #askToo(addresses: readonly string[]): void {
+    const isIdle = this.#addresses.length === 0;
+    this.#addresses = [...new Set([...addresses, ...this.#addresses])].slice(0, 2 * ASKED_MAX);
+    if (isIdle && this.#addresses.length > 0) void this.#round();
   }
 
   async #round(): Promise<void> {
-    const { client, cluster, timers } = this.#options;
-    const { id, address } = cluster.own;
-    const listsThis = ({ servers }: ClusterIdentity): boolean =>
-      servers.some((each) => each.voter !== false && (each.id === id || each.address === address));
-    let claim: ClusterIdentity | null = null;
+    const { client, cluster, timers, log } = this.#options;
+    const asked = this.#addresses;
+    let claimed: readonly string[] = [];
     const ask = async (at: string): Promise<void> => {
       const said = await askCluster(client, at);
       if (said === "silent" || !cluster.isForeign(said) || this.#isStopped) return;
-      if (listsThis(said)) claim = said;
-      if (said.isLeading !== true || said.servers.length < 2) return;
-      // A silent server must not delay the fence.
-      this.#confirmedMs = listsThis(said) ? timers.now : -Infinity;
+      if (this.#listingsIn(said).length > 0) claimed = this.#addressesOf(said);
+      if (said.isLeading !== true || !this.#mayBeFenced) return;
+      // A silent server must delay neither the fence nor its record.
+      this.#heardLeader(said);
       this.#set();
+      await this.#save().catch((error: unknown) => log("error", `failed to write the file ${BLOB}`, { error }));
     };
-    await Promise.all(this.addresses.map(ask));
+    await Promise.all(asked.map(ask));
     if (this.#isStopped) return;
-    this.#set();
-    if (claim !== null) this.#follow(claim);
-    if (this.#mayBeStray && (claim !== null || this.#options.server.fence !== null))
-      this.#timer = timers.after(ASK_MS, () => void this.#round());
-    else this.#keep([]);
+    await this.#save().catch(() => {});
+    const added = this.#addresses.filter((each) => !asked.includes(each));
+    const holding = this.#holding;
+    // Once only an operator can end the fence, no answer matters any more.
+    const isSettled = !this.#mayBeFenced || (holding?.isKnown === true && this.#stored === holding);
+    this.#addresses = isSettled ? [] : [...new Set([...(holding?.addresses ?? []), ...claimed, ...added])];
+    if (this.#addresses.length > 0 && !this.#isStopped) this.#timer = timers.after(ASK_MS, () => void this.#round());
+  }
+
+  /** A stray server may have this one's node ID, so its entry for itself does not count. */
+  #listingsIn(other: ClusterIdentity): ClusterIdentity["servers"] {
+    const { id, address } = this.#options.cluster.own;
+    const voters = other.servers.filter((each) => each.voter !== false && each.id !== other.id);
+    return voters.filter((each) => each.id === id || each.address === address);
+  }
+
+  #heardLeader(said: ClusterIdentity): void {
+    const { cluster } = this.#options;
+    const { own } = cluster;
+    const holding = this.#holding;
+    if (holding?.isKnown === true) return;
+    const listings = this.#listingsIn(said);
+    if (listings.length === 0) {
+      if (said.cluster === holding?.cluster) this.#record = null;
+      return;
+    }
+    // Leaders of 0.8.0 tell no names, so they may know this one.
+    const isKnown = listings.some(
+      ({ id, name }) => id === own.id || typeof name !== "string" || fold(name) === fold(own.name),
+    );
+    const addresses = this.#addressesOf(said);
+    const isSame = said.cluster === holding?.cluster && addresses.join() === holding.addresses.join();
+    if (isKnown || !isSame)
+      this.#record = {
+        own: cluster.value,
+        cluster: said.cluster,
+        leader: said.name,
+        addresses,
+        isKnown,
+        isKept: false,
+      };
+  }
+
+  #save(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#stored !== this.#record) await this.#write(this.#record);
+    });
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#saving.then(work);
+    this.#saving = done.catch(() => {});
+    return done;
+  }
+
+  async #write(wanted: FenceRecord | null): Promise<void> {
+    const { blobs } = this.#options.platform;
+    await (wanted === null ? blobs.delete(BLOB) : blobs.write(BLOB, encode(wanted)));
+    this.#stored = wanted;
   }
 
   #set(): void {
-    const { server, lan, config, timers, log } = this.#options;
-    const isFenced = this.#mayBeStray && timers.now - this.#confirmedMs < LASTS_MS;
+    const { server, lan, config, log } = this.#options;
+    const isFenced = this.#holding !== null;
     if (isFenced === (server.fence !== null)) return;
-    if (isFenced) log("error", "this server serves only stale reads while another cluster lists it as a voter");
-    else log("info", "no other cluster's leader lists this server any more, so it serves again");
+    const why = claimedWarning(config.nodeName);
+    if (isFenced) log("error", "this server is fenced, and serves only stale reads", { error: why });
+    else log("info", "this server is no longer fenced, and serves as a cluster of its own");
     // Otherwise client agents would find it, and be kept from their cluster.
     if (lan.gossip !== null) lan.gossip.mutedFor = isFenced ? strayWarning(config.nodeName) : null;
-    const why = `No cluster leader: ${claimedWarning(config.nodeName)}`;
-    server.fence = isFenced ? new OperationalError("no-leader", why, { status: 503 }) : null;
+    server.fence = isFenced ? new OperationalError("no-leader", `No cluster leader: ${why}`, { status: 503 }) : null;
   }
 }

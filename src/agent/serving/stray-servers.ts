@@ -12,7 +12,7 @@ import {
 } from "../../rpc/which-cluster.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { OperationalError } from "../../types/error.ts";
-import { claimedWarning, strayWarning } from "../../types/stray-server.ts";
+import { claimedWarning, KEPT_WARNING, strayWarning } from "../../types/stray-server.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { type ServerCluster, smallestId } from "./server-cluster.ts";
@@ -80,6 +80,12 @@ export class StrayServers implements ServerPart {
     return this.claimant === null ? "" : claimedWarning(this.#options.config.nodeName);
   }
 
+  /** Keeps this fenced server as a cluster of its own. @throws OperationalError */
+  async keep(): Promise<void> {
+    await this.fence.keep();
+    this.claimant = null;
+  }
+
   /** True if a server that is a cluster of its own has lately answered there. */
   isAt(address: string): boolean {
     return this.#options.timers.now - (this.#foundMs.get(address) ?? -Infinity) < FOUND_MS;
@@ -144,6 +150,7 @@ export class StrayServers implements ServerPart {
     const { cluster, config } = this.#options;
     if (isStrayFrom(other, cluster.own)) return this.#warn(strayWarning(other.name), other);
     if (!isStrayFrom(cluster.own, other)) return;
+    if (this.fence.isKept) return this.#warn(KEPT_WARNING, other);
     this.claimant = other;
     this.#warn(claimedWarning(config.nodeName), other);
     this.fence.claimedBy(other);

@@ -83,4 +83,22 @@ const transferLeader: CliCommand = {
   },
 };
 
-export const operatorRaft: readonly CliCommand[] = [listPeers, removePeer, transferLeader, operatorRaftRecover];
+const keep: CliCommand = {
+  name: "operator raft keep",
+  synopsis: "Keeps a fenced server as a cluster of its own",
+  help: `A server that has started a cluster alone is fenced if another cluster lists
+it as a voter. Run this against that server if it should not rejoin the other
+cluster. It then serves its own data, and is not fenced again.
+
+Apps and agents that reach it will miss the other cluster's keys and locks.`,
+  http: "agent",
+  async run(call) {
+    const { operator } = await call.client();
+    await attempt("Error keeping the server", () => operator.raftKeep());
+    call.print("This server now serves as a cluster of its own.");
+    call.print('If the other cluster still lists it, run "proconsul operator raft remove-peer" there.');
+    return 0;
+  },
+};
+
+export const operatorRaft: readonly CliCommand[] = [listPeers, removePeer, transferLeader, operatorRaftRecover, keep];

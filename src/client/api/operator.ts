@@ -34,6 +34,8 @@ export interface OperatorArea {
   raftRecoveryPlan(options?: RequestOptions): Promise<RaftRecoveryPlan>;
   /** Runs the recovery, provided that the new leader and its last index still match the plan. Proconsul only. */
   raftRecover(plan: Pick<RaftRecoveryPlan, "Lead" | "LastIndex">, options?: RequestOptions): Promise<RaftRecoveryPlan>;
+  /** Keeps the fenced server that is asked as a cluster of its own. Proconsul only. */
+  raftKeep(options?: RequestOptions): Promise<void>;
   autopilotConfiguration(options?: ReadOptions): Promise<Read<AutopilotConfiguration>>;
   /** Returns false if the `cas` check fails. */
   setAutopilotConfiguration(configuration: Partial<AutopilotConfiguration>, options?: CasOptions): Promise<boolean>;
@@ -87,6 +89,7 @@ export function operatorArea(transport: Transport): Required<OperatorArea> {
       (await transport.read<RaftRecoveryPlan>("operator/raft/recovery", options)).value,
     raftRecover: ({ Lead, LastIndex }, options) =>
       transport.write("PUT", "operator/raft/recovery", options, { lead: Lead, index: LastIndex }),
+    raftKeep: (options) => transport.write("PUT", "operator/raft/keep", options),
     migration: async (options) => (await transport.read<MigrationStatus>("operator/migration", options)).value,
     migrate: (step, { force, ignore, dryRun, timeout, ...options } = {}) =>
       transport.write("PUT", `operator/migration/${step}`, options, {

@@ -1,6 +1,6 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
 import { keyringChange, keyringList } from "../../agent/actions/keyring.ts";
-import { recoveryPlan, recoveryRun } from "../../agent/actions/recover-quorum.ts";
+import { keepStray, recoveryPlan, recoveryRun } from "../../agent/actions/recover-quorum.ts";
 import type { KeyringOperation } from "../../agent/keys/keyring-pool.ts";
 import { parseBool } from "../../util/parse-bool.ts";
 import {
@@ -68,6 +68,13 @@ export const operatorRoutes: readonly RouteRow[] = [
     params: ["lead", "index"],
     summary: "Carries out a recovery plan, removing the lost servers; not in Consul",
     handle: recover,
+  },
+  {
+    method: "PUT",
+    path: "/v1/operator/raft/keep",
+    params: [],
+    summary: "Keeps this fenced server as a cluster of its own; not in Consul",
+    handle: keep,
   },
   {
     method: "GET",
@@ -172,6 +179,11 @@ async function recover(c: Context): Promise<Reply> {
       "Must specify ?lead and ?index, the new leader and its last log index from the recovery plan",
     );
   return c.replyOf(recoveryRun, { lead, index });
+}
+
+async function keep(c: Context): Promise<Reply> {
+  await c.act(keepStray, null);
+  return emptyReply();
 }
 
 async function transferLeader(c: Context): Promise<Reply> {

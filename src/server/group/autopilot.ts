@@ -76,7 +76,7 @@ function changeOfServers(
   );
   if (stable !== undefined) return { kind: "promote", id: stable.id };
   const voters = servers.filter(({ voter }) => voter).length + (hasWitness ? 1 : 0);
-  // A stray server is fenced only while it is a voter. From an odd number, its removal gains no fault tolerance.
+  // A stray server may stay fenced only while it is a voter. From an odd number, its removal gains no fault tolerance.
   const isKept = ({ voter, memberStatus, address }: ServerHealth): boolean =>
     voter && voters % 2 === 1 && memberStatus !== "left" && settings.isStray?.(address) === true;
   const dead = servers.filter((server) => (isDead(server, settings) && !isKept(server)) || isReplaced(server, servers));

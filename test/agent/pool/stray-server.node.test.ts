@@ -14,6 +14,8 @@ import { releasedMaker } from "../../system/upgrades/released.ts";
 
 const released = await releasedMaker();
 
+const KEEP = "operator/raft/keep";
+
 const send = async (node: Node, method: string, path = "kv/a"): Promise<number> =>
   (await node.cluster.run(node.fetch(method, `/v1/${path}`, method === "PUT" ? "x" : undefined))).status;
 const idOf = (node: Node): string => node.running!.agent.network.client.cluster();
@@ -22,7 +24,7 @@ const logged = (node: Node, pattern: RegExp): number => node.logs.filter(({ mess
 /** The first server has `bootstrap_expect`, and the others and a client agent join it. The key "a" exists. */
 async function tutorial(
   t: TestContext,
-  { servers = 3, expect = 1, makeServer = createAgent, maxFormatVersion = 0 } = {},
+  { servers = 3, expect = 1, makeServer = createAgent, maxFormatVersion = 0, more = {} } = {},
 ) {
   const joins = new Map<Node, Node[]>();
   const cluster: Cluster = new Cluster({
@@ -38,6 +40,7 @@ async function tutorial(
         maxFormatVersion,
         bootstrapExpect: node.kind === "server" && addresses.length === 0 ? expect : 0,
         retryJoin: { addresses, intervalMs: 30_000, attemptsMax: 0 },
+        ...more,
       };
     },
   });
@@ -60,6 +63,10 @@ async function returnEmpty(nodes: Node[], keepsId = false): Promise<void> {
     if (!keepsId) node.renew();
     await node.restart();
   }
+}
+
+async function removePeer(others: Node[], { cluster, address }: Node): Promise<void> {
+  assert.equal(await send(await cluster.untilLeader(others), "DELETE", `operator/raft/peer?address=${address}`), 200);
 }
 
 async function leave(node: Node): Promise<void> {
@@ -139,13 +146,16 @@ test("a leader that returns empty at once is not taken for a stalled one", async
   await cluster.until(() => s1.server.fence !== null, "the others have elected a leader", 2500);
 });
 
-test("a fenced server says why, and stays fenced through a restart until its old cluster removes it", async (t) => {
+test("a fenced server says why, and stays fenced without its old cluster until an operator keeps it", async (t) => {
   const { cluster, s1, s2, s3 } = await tutorial(t);
   await returnEmpty([s1]);
   await cluster.until(() => s1.server.fence !== null, "it is fenced");
-  await s1.crash();
+  await removePeer([s2, s3], s1);
+  await cluster.advance(5000);
+  for (const node of cluster.servers) await node.crash();
   await s1.restart();
-  assert.notEqual(s1.server.fence, null);
+  await cluster.advance(60_000);
+  assert.match(s1.server.fence!.message, /join-as-new.*operator raft keep/);
   const said = async (path: string) => (await cluster.run(s1.fetch("GET", `/v1/${path}`))).text;
   for (const path of ["status/ready", "status/ready?stale", "snapshot"])
     assert.match(await said(path), /another cluster counts on this server/, path);
@@ -156,18 +166,98 @@ test("a fenced server says why, and stays fenced through a restart until its old
     critical.some(({ Check }) => Check === "stray-server") && critical.every(({ Check }) => Check !== "quorum"),
   );
 
-  assert.equal(
-    await send(await cluster.untilLeader([s2, s3]), "DELETE", `operator/raft/peer?address=${s1.address}`),
-    200,
-  );
-  await cluster.until(() => s1.server.fence === null, "it serves again", 5000);
-  await cluster.advance(5000);
-  await s1.crash();
-  await s1.restart();
-  assert.equal(s1.server.fence, null);
+  assert.equal(await send(s1, "PUT", KEEP), 200);
+  assert.equal(await send(s1, "PUT"), 200);
 });
 
-test("of five servers, autopilot keeps a stray one as a voter, and so fenced, until another takes its place", async (t) => {
+test("a server that was kept is not fenced again, until it loses its log", async (t) => {
+  const { cluster, s1, s2, client } = await tutorial(t);
+  await returnEmpty([s1]);
+  await cluster.until(() => s1.server.fence !== null, "it is fenced");
+  for (const node of [s2, client])
+    assert.match((await cluster.run(node.fetch("PUT", `/v1/${KEEP}`))).text, /the stray server itself/);
+  assert.deepEqual([await send(s1, "PUT", KEEP), await send(s1, "PUT", KEEP)], [200, 200]);
+  await s1.crash();
+  await s1.restart();
+  await cluster.until(() => logged(s1, /still lists this server.*remove-peer/) > 0, "it is claimed");
+  await cluster.advance(5000);
+  assert.equal(await send(s1, "PUT"), 200);
+  assert.doesNotMatch(JSON.stringify(await examine(s1)), /stray-server/);
+
+  await s1.crash();
+  s1.log = new MemoryLogStore();
+  await s1.restart();
+  await cluster.until(() => s1.server.fence !== null, "it is fenced again");
+});
+
+test("a fence for the address alone outlasts silence, and ends when that cluster's leader stops listing it", async (t) => {
+  const { cluster, s1, s2, s3 } = await tutorial(t);
+  await s1.crash();
+  Object.assign(s1, { name: "other" });
+  await returnEmpty([s1]);
+  await cluster.until(() => s1.server.fence !== null, "it is fenced");
+  await cluster.advance(100);
+  for (const node of [s1, s2]) await node.crash();
+  await s1.restart();
+  await cluster.advance(60_000);
+  assert.equal(await send(s1, "PUT"), 503);
+
+  await s2.restart();
+  await removePeer([s2, s3], s1);
+  await cluster.until(() => s1.server.fence === null, "it serves again", 5000);
+  await cluster.advance(100);
+  for (const node of cluster.servers) await node.crash();
+  await s1.restart();
+  assert.equal(await send(s1, "PUT"), 200);
+});
+
+test("a leader of 0.8.0 tells no names, so its removal of the server ends no fence", async (t) => {
+  let made = 0;
+  const makeServer: typeof createAgent = (options) => (++made <= 3 ? released : createAgent)(options);
+  const { cluster, s1, s2, s3 } = await tutorial(t, { makeServer });
+  await returnEmpty([s1]);
+  await cluster.until(() => s1.server.fence !== null, "it is fenced");
+  await removePeer([s2, s3], s1);
+  await cluster.advance(30_000);
+  assert.deepEqual([await send(s1, "PUT"), await send(s1, "PUT", KEEP), await send(s1, "PUT")], [503, 200, 200]);
+});
+
+test("the claim of servers without a leader fences nobody, even after a restart", async (t) => {
+  const { cluster, s1, s2 } = await tutorial(t, { servers: 2 });
+  await returnEmpty([s1]);
+  await cluster.until(() => logged(s1, /another cluster counts on/) > 0, "it is claimed");
+  await cluster.advance(2000);
+  await s1.crash();
+  await s1.restart();
+  assert.deepEqual([s1.server.fence, s2.server.leader, await send(s1, "PUT")], [null, null, 200]);
+});
+
+test("a fenced server is kept with its initial management token, although its store lacks that", async (t) => {
+  const more = {};
+  const { cluster, s1 } = await tutorial(t, { more });
+  const { acl } = s1.running!.agent.config;
+  await returnEmpty([s1]);
+  await cluster.until(() => s1.server.fence !== null, "it is fenced");
+  await cluster.advance(100);
+  await s1.crash();
+  const tokens = { ...acl.tokens, initialManagement: "root" };
+  Object.assign(more, { acl: { ...acl, enabled: true, defaultPolicy: "deny", tokens } });
+  await s1.restart();
+  await cluster.advance(2000);
+  for (const token of ["", "other"]) assert.equal(await send(s1, "PUT", `${KEEP}?token=${token}`), 403);
+  assert.equal(await send(s1, "PUT", `${KEEP}?token=root`), 200);
+  assert.equal(await send(s1, "PUT", "kv/own?token=root"), 200);
+});
+
+test("a damaged record of the fence keeps the server fenced", async (t) => {
+  const { s1 } = await tutorial(t, { servers: 1 });
+  await s1.crash();
+  await s1.blobs.write("fence", Uint8Array.of(255, 1));
+  await s1.restart();
+  assert.deepEqual([await send(s1, "PUT"), await send(s1, "PUT", KEEP), await send(s1, "PUT")], [503, 200, 200]);
+});
+
+test("of five servers, autopilot keeps a stray one as a voter until another takes its place", async (t) => {
   const { cluster, joins, s1, s2 } = await tutorial(t, { servers: 5 });
   await cluster.advance(20_000);
   await returnEmpty([s1]);

@@ -1,5 +1,6 @@
 // Lists every small cluster, and everything that can happen to one of its members.
 import { DISK_PARTS } from "./disk-cases.ts";
+import { STRAY_PART } from "./stray-run.ts";
 
 /** An ordinary server, `-dev`, and `-dev -data-dir`. */
 const KINDS = ["durable", "dev", "dev-disk"] as const;
@@ -61,4 +62,4 @@ function* cases(): Generator<Case> {
 export const CASES: readonly Case[] = [...cases()];
 
 /** The parts of the sweep. Each is a job, so that they share the cores. */
-export const TITLES: readonly string[] = [...WAYS, ...DISK_PARTS];
+export const TITLES: readonly string[] = [...WAYS, ...DISK_PARTS, STRAY_PART];

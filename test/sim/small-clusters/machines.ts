@@ -109,6 +109,15 @@ export class Machines {
     agent.start(undefined);
   }
 
+  /** From now on, no message of another agent reaches that machine, or leaves it. */
+  cutOff(name: string): void {
+    const host = hostOf(name);
+    const others = [...this.agents.keys()].filter((each) => each !== name).map(hostOf);
+    const applies = (from: string, to: string): boolean =>
+      (from === host && others.includes(to)) || (to === host && others.includes(from));
+    this.#network.add({ kind: "partition", loss: 1, applies });
+  }
+
   /** Waits until a condition holds. If it does not in time, that is the run's problem. */
   async demand(problem: string, holds: () => boolean | Promise<boolean>, withinMs: number = RESUME_MS): Promise<void> {
     const { events, problems } = this;

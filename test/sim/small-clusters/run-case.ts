@@ -11,14 +11,22 @@ import { type Case, CASES } from "./cases.ts";
 import { DISK_CASES, type DiskCase } from "./disk-cases.ts";
 import { DiskRun } from "./disk-run.ts";
 import { AWAY_MS, Machines } from "./machines.ts";
+import { STRAY_CASES, type StrayCase, StrayRun } from "./stray-run.ts";
 
 /** Autopilot has then given and taken its votes. */
 const SETTLE_MS = 20_000;
 
-export const ALL_CASES: readonly (Case | DiskCase)[] = [...CASES, ...DISK_CASES];
+type AnyCase = Case | DiskCase | StrayCase;
+
+export const ALL_CASES: readonly AnyCase[] = [...CASES, ...DISK_CASES, ...STRAY_CASES];
+
+function runOf(given: AnyCase, machines: Machines): Run | DiskRun | StrayRun {
+  if ("victim" in given) return new Run(given, machines);
+  return "failure" in given ? new StrayRun(given, machines) : new DiskRun(given, machines);
+}
 
 /** Returns what went wrong, with the agents' last log lines, or null. */
-export async function runCase(given: Case | DiskCase, seed: number): Promise<string | null> {
+export async function runCase(given: AnyCase, seed: number): Promise<string | null> {
   await setImmediate();
   const own = "victim" in given ? CASES.indexOf(given) : crc32c(utf8(given.title)) >>> 8;
   const machines = new Machines(given, seed * CASES.length + own);
@@ -26,7 +34,7 @@ export async function runCase(given: Case | DiskCase, seed: number): Promise<str
   const release = guardGlobals();
   try {
     const ends: unknown[] = [];
-    const run = "victim" in given ? new Run(given, machines) : new DiskRun(given, machines);
+    const run = runOf(given, machines);
     run.play().then(
       () => ends.push(null),
       (error: unknown) => problems.push(String(error)),

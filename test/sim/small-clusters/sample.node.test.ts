@@ -1,4 +1,4 @@
-// A few cases of `npm run sim -- --small-clusters`, each of which fails on 0.6.0 or 0.7.0. sweep.slow.ts runs them all.
+// A few cases of `npm run sim -- --small-clusters`, each of which fails on an earlier release. sweep.slow.ts runs them all.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ALL_CASES, runCase } from "./run-case.ts";
@@ -20,6 +20,9 @@ for (const title of [
     `three servers, expect-1, fixed IDs, ${format}: rebuilt, s2 gets its old disk`,
   ]),
   "one server, expect-1, new IDs, newest format: s1 loses cluster-id",
+  "three servers, expect-1, new IDs, newest format: s1 is fenced, s2 stops",
+  "three servers, bootstrap, new IDs, newest format: s1 is fenced, s1 is removed",
+  "two servers and a witness, expect-1, fixed IDs, format 5: s1 is fenced, s1 is cut off",
 ])
   test(`small clusters: ${title}`, async () =>
     assert.equal(

@@ -1,5 +1,5 @@
-// The first of three servers returns empty, and bootstraps a cluster alone. While the leader of the others lists it as
-// a voter, nobody may take it for the cluster.
+// The first of three servers returns empty, and bootstraps a cluster alone. Once the leader of the others has listed it
+// as a voter, nobody may take it for the cluster.
 // Runner: 1 core
 import assert from "node:assert/strict";
 import { describe, test, type TestContext } from "node:test";
@@ -7,6 +7,7 @@ import { createClient } from "../../../src/client/index.ts";
 import { HUNG_MS, pace } from "../../support/eventually.ts";
 import type { ServerProcess } from "./group.ts";
 import { clusterIdAt, fixedId, joining, MixedAgents, read, write } from "./mixed-agents.ts";
+import { runTool } from "./tool.ts";
 
 /** Each starts at one of two addresses, at random. */
 const APPS = 12;
@@ -15,9 +16,9 @@ const KEEP_DEAD = ["-hcl", "autopilot { cleanup_dead_servers = false }"];
 
 describe("a server that has bootstrapped a cluster alone, while another counts on it", { concurrency: 2 }, () => {
   const options = { timeout: HUNG_MS };
-  test("is fenced with a new node ID, until the other cluster removes it", options, async (t) => {
+  test("is fenced under another name, until the other cluster removes it", options, async (t) => {
     const scene = await loseFirst(t);
-    const stray = await scene.startFirst();
+    const stray = await scene.startFirst("-node=other");
     await assertFenced(scene, stray);
     await scene.agents.until("the lost server is removed", async () => {
       const path = `/v1/operator/raft/peer?address=${stray.serverAddress}`;
@@ -26,12 +27,14 @@ describe("a server that has bootstrapped a cluster alone, while another counts o
     await assertServes(scene, stray);
   });
 
-  test("is fenced with a fixed node ID, until the other cluster has no leader", options, async (t) => {
+  test("is fenced with a fixed node ID, even without the other cluster, until it is kept", options, async (t) => {
     const scene = await loseFirst(t, fixedId("s1"));
-    const stray = await scene.startFirst();
+    let stray = await scene.startFirst();
     await assertFenced(scene, stray);
-    // The other one still runs, and lists it.
-    await scene.others[0].signal("SIGKILL");
+    for (const server of [...scene.others, stray]) await server.signal("SIGKILL");
+    stray = await scene.startFirst();
+    assert.match((await stray.send("PUT", "/v1/kv/misplaced", "x")).text, /join-as-new.*operator raft keep/);
+    assert.match(await runTool(stray, "operator", "raft", "keep"), /now serves as a cluster of its own/);
     await assertServes(scene, stray);
   });
 
@@ -67,13 +70,14 @@ interface Scene {
   readonly others: ServerProcess[];
   /** The session that holds the key "lock". */
   readonly session: string;
-  startFirst(this: void): Promise<ServerProcess>;
+  startFirst(this: void, ...more: string[]): Promise<ServerProcess>;
 }
 
 /** Forms the cluster, takes a lock, and destroys the first server with its disk. */
 async function loseFirst(t: TestContext, ...words: string[]): Promise<Scene> {
   const agents = new MixedAgents(t);
-  const startFirst = () => agents.start("s1", "-server", "-bootstrap-expect=1", ...KEEP_DEAD, ...words);
+  const startFirst = (...more: string[]) =>
+    agents.start("s1", "-server", "-bootstrap-expect=1", ...KEEP_DEAD, ...words, ...more);
   const first = await startFirst();
   const others = await Promise.all(
     ["s2", "s3"].map((name) => agents.start(name, "-server", ...KEEP_DEAD, joining(first))),

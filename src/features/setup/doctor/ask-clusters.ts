@@ -26,17 +26,16 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
     return replies.filter((said) => typeof said === "object");
   };
   const remembered = role.rememberedServers ?? [];
-  const all = await ask([
-    ...remembered,
-    ...(forming?.strays.fence.addresses ?? []),
-    ...known.flatMap((each) => each?.address ?? []),
-  ]);
+  const all = await ask([...remembered, ...known.flatMap((each) => each?.address ?? [])]);
   const own = forming === null ? all.filter((said) => said.cluster === cluster) : [forming.cluster.own];
   // A client agent that has restarted may not know all servers of the group.
   all.push(...(await ask(own.flatMap(({ servers }) => servers.map(({ address }) => address)))));
   const isForeign = (said: ClusterIdentity): boolean =>
     forming?.cluster.isForeign(said) ?? ![cluster, ""].includes(said.cluster);
   const found = new Map<string, StrayServer>();
+  // The other cluster may be silent by now.
+  const From = forming?.strays.fence.fencedBy ?? null;
+  if (From !== null) found.set(serverAddress(config), { Name: config.nodeName, Address: serverAddress(config), From });
   for (const other of all.filter(isForeign)) {
     const claimed = own.find((each) => isStrayFrom(each, other));
     const isOurs = remembered.includes(other.address) || own.some((each) => isStrayFrom(other, each));
