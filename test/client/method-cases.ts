@@ -42,7 +42,7 @@ export const LONG = new Map([
   ...each("ca", "configure", {}),
   ...each("history", "undo forget", "a"),
   ...each("history", "undoRestore", 1),
-  ...each("operator", "keyringList"),
+  ...each("operator", "keyringList raftKeep"),
   ...each("operator", "migrate", "copy"),
   ...each("operator", "raftTransferLeader movePrimary testAlerts keyringInstall keyringUse keyringRemove", "a"),
   ...each("operator", "raftRemovePeer raftRecover setAutopilotConfiguration", {}),

@@ -1,4 +1,4 @@
-// Actions that recover from a lost quorum or end a fence. They run on the server that was asked, because there is no leader.
+// Actions that recover from a lost quorum or end a fence. They run on the server that was asked, as no leader exists.
 import { toRead, toWrite } from "../../acl/rights.ts";
 import type { ServerGroup } from "../../endpoint/server-group.ts";
 import type { RaftMembers } from "../../server/group/operator-raft.ts";
