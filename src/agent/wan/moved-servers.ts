@@ -1,6 +1,6 @@
-// The WAN pool accepts a server's new address only when the old one has failed, which takes half a minute. A rollout can
-// move all servers of a datacenter in that time. So a server that has moved calls on the servers of other datacenters,
-// and their routers try both of its addresses until the pool has decided.
+// The WAN pool accepts a server's new address only when the old one has failed, which takes half a minute. A rollout
+// can move all servers of a datacenter in that time. So a server that has moved calls on the servers of other
+// datacenters, and their routers try both of its addresses until the pool has decided.
 import type { MemberView } from "../../gossip/types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { GossipPool } from "../pool/gossip-pool.ts";
