@@ -181,6 +181,9 @@ export class DatacenterRouter implements Topology {
     return unlessLost(call, (giveUp) => {
       let isAsking = false;
       const forget = servers.onChange(() => {
+        // A new leader may take seconds to find a server that has just moved. A read need not wait there.
+        if (!isWrite && servers.isLeftBehind(peer, askedMs))
+          return giveUp(new OperationalError("unreachable", "it has no leader"));
         const why = servers.lost(peer, askedMs);
         if (why === null || isAsking) return;
         if (!isWrite) return giveUp(new OperationalError("unreachable", why));

@@ -30,7 +30,7 @@ export interface DatacenterServersOptions {
   readonly random: Random;
   /** Monotonic milliseconds. */
   now(): number;
-  /** Resolves when the server replies. Rejects when the link has been silent for too long. */
+  /** Resolves when the server replies, to false if it has no leader. Rejects after too long a silence. */
   ping(peer: Peer): Promise<unknown>;
   /** Returns the currently known servers. */
   known(): readonly KnownServer[];
@@ -62,6 +62,8 @@ interface Entry {
   dueMs: number;
   answeredMs: number;
   ping: Promise<boolean> | null;
+  /** What it said of its leader in its last reply to a ping, and when. */
+  said: { hasLeader: unknown; atMs: number } | null;
 }
 
 /** The servers of one datacenter. */
@@ -171,6 +173,13 @@ export class DatacenterServers {
     return entry.hasRefused || entry.silentSinceMs === null || entry.silentSinceMs < askedMs ? null : entry.why;
   }
 
+  /** True if, since `askedMs`, the server has said that it has no leader, and another one that it has. */
+  isLeftBehind(peer: Peer, askedMs: number): boolean {
+    const hasSaid = (entry: Entry | null, hasLeader: boolean): boolean =>
+      entry?.said?.hasLeader === hasLeader && entry.said.atMs > askedMs && entry.silentSinceMs === null;
+    return hasSaid(this.#entry(peer), false) && this.#entries.some((other) => hasSaid(other, true));
+  }
+
   /** Pings a server. Resolves to whether it has replied. */
   async answers(peer: Peer): Promise<boolean> {
     const entry = this.#entry(peer);
@@ -228,7 +237,8 @@ export class DatacenterServers {
     if (entry.ping !== null) return entry.ping;
     const askedMs = now();
     const asked = ping(entry.known.peer).then(
-      () => {
+      (hasLeader) => {
+        entry.said = { hasLeader, atMs: now() };
         entry.silentSinceMs = null;
         entry.answeredMs = now();
         return true;
@@ -288,6 +298,7 @@ function fresh(known: KnownServer): Entry {
     dueMs: Number.NEGATIVE_INFINITY,
     answeredMs: Number.NEGATIVE_INFINITY,
     ping: null,
+    said: null,
   };
 }
 

@@ -56,7 +56,6 @@ for (const { seed, old, isUpgrade } of CASES)
       .serversOf("dc2")
       .filter((node) => !isOld(node))
       .map((asker) => keepTrying(cluster, async () => (await asker.fetch("GET", "/v1/kv/a?dc=dc1")).status === 200));
-    // A new leader may take seconds to find a follower that has just moved, which dc1's own clients notice too.
     const writing = keepTrying(cluster, async () => {
       const late = new Promise<null>((resolve) => cluster.at(cluster.nowMs + 200, () => resolve(null)));
       return (await Promise.race([cluster.leaderOf("dc1")?.fetch("PUT", "/v1/kv/b", "x"), late]))?.status === 200;
