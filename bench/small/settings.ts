@@ -37,7 +37,7 @@ export interface Settings {
   mb: number;
 }
 
-export type TrialName = "overload" | "day" | "idle" | "burst" | "snapshot";
+export type TrialName = "overload" | "day" | "idle" | "burst" | "snapshot" | "urls";
 
 /** One trial of one side. */
 export interface Order {
@@ -83,6 +83,7 @@ const DEFAULTS: Record<TrialName, Partial<Settings>> = {
   idle: { servers: 3, seconds: 180 },
   burst: { timeout: 600 },
   snapshot: { clients: 0 },
+  urls: { clients: 0, services: 1000 },
 };
 
 const WORDS: Record<string, string[]> = {

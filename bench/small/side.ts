@@ -6,6 +6,7 @@ import { SmallDatacenter } from "./datacenter.ts";
 import { overload } from "./overload.ts";
 import type { Figures, Order } from "./settings.ts";
 import { burst, day, idle, snapshot } from "./trials.ts";
+import { urls } from "./urls.ts";
 
 const SAMPLE_MS = 20;
 
@@ -24,7 +25,7 @@ const delays = monitorEventLoopDelay({ resolution: SAMPLE_MS });
 delays.enable();
 try {
   await datacenter.form();
-  await { overload, day, idle, burst, snapshot }[order.trial](datacenter, figures);
+  await { overload, day, idle, burst, snapshot, urls }[order.trial](datacenter, figures);
 } catch (error) {
   figures["error"] = (error as Error).message;
 }

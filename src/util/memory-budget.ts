@@ -16,6 +16,7 @@ type MemoryUse =
   | "snapshots"
   | "caches"
   | "history"
+  | "checks"
   | "garbage";
 
 /**
@@ -43,6 +44,8 @@ const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: numb
   caches: [1 / 8, 512 * MIB],
   /** Rows of the history that are in no file yet. */
   history: [1 / 8, 256 * MIB],
+  /** The checks of URLs that the leader is running. More wait. */
+  checks: [1 / 16, 256 * MIB],
   /** What the process may grow by between two full collections. */
   garbage: [1 / 8, 64 * MIB],
 };

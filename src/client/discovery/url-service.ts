@@ -22,7 +22,7 @@ export interface UrlServiceOptions
 export type SendUrl = (service: ServiceRegistration, options: RequestOptions) => Promise<unknown>;
 
 /**
- * The agent decides who checks the URL, and warns if that is itself. Consul ignores the parameter, and checks it itself.
+ * The agent decides who checks the URL, and warns if that is itself. Consul ignores the parameter.
  * @param hasOthers an agent's route goes only to the first address, so any other may take it for the servers first.
  */
 export const sendUrl =

@@ -14,10 +14,14 @@ import { fold } from "../../state/row-key.ts";
 import type { UrlCheck } from "../../state/tables/url-checks.ts";
 import type { HealthCheck } from "../../types/records.ts";
 import { URL_NODE } from "../../types/url-node.ts";
+import { UrlTurns } from "./check-turns.ts";
 
 /** A new leader spreads its first runs over this time at most. It cannot know how long ago the last ones were. */
 const FIRST_RUNS_MS = 5000;
 const RETRY_MS = 1000;
+/** A run that holds its place for this long is slow. */
+const SLOW_MS = 1000;
+const WARNINGS_MS = 60_000;
 const NOT_CALLED: CheckOutcome = {
   status: "critical",
   output: "This URL came with another cluster's data, as in a rehearsal, and is not called. Register it again",
@@ -31,6 +35,8 @@ interface Checked {
   firstRun: Timer | null;
   running: AbortController | null;
   hasRun: boolean;
+  /** Its last run was slow. */
+  isSlow: boolean;
   /** What the catalog should show. It counts once the check has run. */
   verdict: CheckOutcome | null;
   /** The catalog should also get the verdict's output, and not only its status. */
@@ -46,11 +52,14 @@ export class UrlChecker {
   readonly #checks = new Map<string, Checked>();
   readonly #stopped = new AbortController();
   readonly #isRestored: boolean;
+  readonly #turns: UrlTurns;
+  #warnAt = -Infinity;
 
   /** @param isRestored an operator has restored the store, so all its URLs are this cluster's to call. */
   constructor(agent: Agent, isRestored: boolean) {
     this.#isRestored = isRestored;
     const { platform, timers, random, config } = (this.#agent = agent);
+    this.#turns = new UrlTurns(timers, platform);
     this.#host = new MachineHost<CheckInput, CheckEffect>({
       machine: new CheckScheduler({ random, updateIntervalMs: config.checkUpdateIntervalMs }),
       platform,
@@ -101,7 +110,7 @@ export class UrlChecker {
     const { timers, server, config } = this.#agent;
     const id = fold(row.CheckID);
     const isOwn = this.#owns(row);
-    const idle = { firstRun: null, running: null, hasRun: false, isWriting: false };
+    const idle = { firstRun: null, running: null, hasRun: false, isSlow: false, isWriting: false };
     const checked: Checked = { ...idle, row, isOwn, verdict: isOwn ? null : NOT_CALLED, isOutputDue: !isOwn };
     this.#checks.set(id, checked);
     if (!isOwn) return void this.#write(checked);
@@ -132,7 +141,7 @@ export class UrlChecker {
     }
     const checked = this.#checks.get(effect.id);
     if (checked === undefined) return;
-    if (effect.type === "run") void this.#run(checked, effect);
+    if (effect.type === "run") this.#queue(checked, effect);
     else if (effect.type === "cancel") checked.running?.abort();
     else if (effect.type === "status") {
       checked.verdict = effect;
@@ -141,10 +150,28 @@ export class UrlChecker {
     }
   }
 
-  async #run(checked: Checked, { id, run, spec }: CheckEffect & { type: "run" }): Promise<void> {
+  #queue(checked: Checked, effect: CheckEffect & { type: "run" }): void {
+    const { timers, server, log } = this.#agent;
     const { signal } = (checked.running = new AbortController());
+    const service = server.state.instance(URL_NODE, checked.row.ServiceID)?.Service;
+    const dueAt = timers.now;
+    const start = (): Promise<void> => {
+      if (timers.now - dueAt > effect.spec.intervalMs && timers.now >= this.#warnAt) {
+        this.#warnAt = timers.now + WARNINGS_MS;
+        const remedy = "shorten their timeouts, lengthen their intervals, or give the servers more memory and CPU";
+        log.warn(`The checks of URLs run late: ${remedy}`, { check: checked.row.CheckID });
+      }
+      return this.#run(checked, effect, signal);
+    };
+    this.#turns.add({ groups: [`service ${service}`, ...(checked.isSlow ? ["slow"] : [])], start }, signal);
+  }
+
+  async #run(checked: Checked, { id, run, spec }: CheckEffect & { type: "run" }, signal: AbortSignal): Promise<void> {
+    const { timers } = this.#agent;
+    const startedMs = timers.now;
     const outcome = await probe(spec, this.#agent, signal);
     if (signal.aborted) return;
+    checked.isSlow = timers.now - startedMs >= SLOW_MS;
     const isDiscarded = this.#agent.reloaded.discardCheckOutput;
     const output = isDiscarded ? "" : withoutHeaders(outcome.output, checked.row.Spec.headers);
     checked.hasRun = true;
@@ -156,14 +183,13 @@ export class UrlChecker {
   /** Writes the verdict until the catalog has it. It compares the check's index, so it brings back no removed check. */
   async #write(checked: Checked): Promise<void> {
     if (checked.isWriting || this.#unwritten(checked) === null) return;
-    const { timers } = this.#agent;
     checked.isWriting = true;
-    // Nothing may be proposed while an entry is applied.
-    await timers.sleep(0);
+    await this.#turns.toWrite();
     for (let command; (command = this.#unwritten(checked)) !== null;) {
       const { verdict } = checked;
       await this.#propose(command, "URL check");
-      if (verdict === checked.verdict && this.#unwritten(checked) !== null) await this.#pause();
+      if (verdict === checked.verdict && this.#unwritten(checked) !== null)
+        await this.#pause().then(() => this.#turns.toWrite());
     }
     checked.isWriting = false;
   }

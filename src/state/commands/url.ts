@@ -100,7 +100,7 @@ function put(tx: Transaction, after: UrlCheck): void {
   tx.write({ table: "urlChecks", key, before: tx.tables.urlChecks.records.get(key) ?? null, after });
 }
 
-/** With "", a rebuild or a restore releases all checks. With its ID, the new cluster then claims those that are released. */
+/** With "", a rebuild or a restore releases all checks. With its ID, the cluster claims the released ones. */
 export const urlHandOverCommand: CommandDescriptor<{ type: "url.hand-over"; cluster: string }, true> = {
   type: "url.hand-over",
   formatVersion: urlChecks.formatVersion,
