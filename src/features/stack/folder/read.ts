@@ -1,11 +1,9 @@
 // Reads a folder as one list of wanted records, with all that is wrong with it.
 import { quote } from "../../../util/quote.ts";
 import { hasCheckQuery } from "../check-query.ts";
-import { pathFault } from "../kinds/kind.ts";
 import type { Variables } from "../secrets.ts";
 import {
   idOf,
-  type RecordBody,
   type RecordKindName,
   KINDS,
   type FilePlace,
@@ -224,8 +222,6 @@ function wanted(drafts: Draft[], { variables, allowsUnset }: FolderOptions, prob
   drafts.sort((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1));
   return drafts.map((draft) => {
     const { record, sources, unset } = resolved(draft, variables);
-    const fault = namesInUrls(draft).map(pathFault).find(Boolean);
-    if (fault !== undefined) problems.add(draft.place, `${fault}: change the name`);
     for (const { variable, place } of allowsUnset ? [] : unset)
       if (variable !== "") problems.add(place, `the environment variable ${variable} is not set, or is empty`);
     const query = hasCheckQuery(record.body) ? record.body["CheckPath"] : null;
@@ -237,13 +233,6 @@ function wanted(drafts: Draft[], { variables, allowsUnset }: FolderOptions, prob
         );
     return problems.outside.has(draft.place.path) ? { ...record, isOutside: true } : record;
   });
-}
-
-/** The names by which a plan asks about a record. */
-function namesInUrls({ kind, name, body }: Draft): string[] {
-  if (kind === "node" || kind === "config" || kind === "policy") return [name];
-  if (kind === "service") return [String(body["Node"]), String((body["Service"] as RecordBody)["Service"])];
-  return kind === "url" ? [String(body["Name"])] : [];
 }
 
 /** The names that `-env` may have, sorted. */
