@@ -20,7 +20,7 @@ const HEAD = "# Written by Proconsul, to keep secrets out of git.\n";
 /** What an agent or `init` puts into a data directory. `*` stands for any text. */
 const DATA_FILES: readonly string[] = (
   "raft *%2F* *.tmp agent.lock* set-aside-* node-id cluster-id cluster-servers founders founding recovery witness " +
-  "claimed-by join-as-new server_metadata.json acl-tokens.json acl-bootstrap-reset auto-certificate.json " +
+  "claimed-by fence join-as-new server_metadata.json acl-tokens.json acl-bootstrap-reset auto-certificate.json " +
   "auto-config.json backup-cursor exposed-ports.json own-alerts.json init-settings.json agent-authority.pem " +
   "agent-certificate.json machine-key.pem rotation.json may-found awaits-admission watch-token.json backup.key " +
   "recall-members.json replaced-servers.json rebuilt-at own-address management.token *-unfinished"
