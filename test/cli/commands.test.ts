@@ -849,7 +849,7 @@ s2    i2  10.0.0.2:8300  follower  false  3             97            3 commits
   "operator raft keep": {
     line: "operator raft keep",
     answer: { "PUT /v1/operator/raft/keep": {} },
-    out: 'This server now serves as a cluster of its own.\nIf the other cluster still lists it, run "proconsul operator raft remove-peer" there.\n',
+    out: 'This server now serves as a cluster of its own.\nIf the other cluster still lists it, run "proconsul operator raft remove-peer -address=ADDRESS" there.\n',
   },
   "operator autopilot get-config": {
     line: "operator autopilot get-config",

@@ -191,6 +191,7 @@ function explained(node: string, error: OperationalError): OperationalError {
 const notPassedOn = (node: string, why: string, status: number): OperationalError =>
   new OperationalError(
     "refused",
-    `Cannot pass the request to agent ${JSON.stringify(node)}: ${why}. Run "proconsul maint" on that node`,
+    `Cannot pass the request to agent ${JSON.stringify(node)}: ${why}. Run "proconsul maint" on that node, ` +
+      "with a token that it may keep",
     { status },
   );

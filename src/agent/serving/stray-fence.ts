@@ -118,7 +118,11 @@ export class StrayFence implements ServerPart {
   async keep(): Promise<void> {
     if (this.isKept) return;
     const holding = this.#holding;
-    if (holding === null) throw refused("this server is not fenced: ask the HTTP API of the stray server itself");
+    if (holding === null)
+      throw refused(
+        "this server is not fenced. If it is the stray server, no leader of its old cluster has confirmed that yet, " +
+          "and it still serves: try again once that cluster has a leader. Otherwise ask the stray server itself",
+      );
     const kept = { ...holding, own: this.#options.cluster.value, isKept: true };
     await this.#inTurn(async () => {
       await this.#write(kept);

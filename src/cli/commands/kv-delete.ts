@@ -33,7 +33,7 @@ or "/" needs -all, because an unset variable leaves one.
     if ((args.length === 0 && !all) || (key === "" && !recurse)) throw new CliError("Error! Missing KEY argument");
     if (key === "" && !all)
       throw new CliError(
-        "Error! This prefix names every key, so nothing was deleted. Fill in its empty part, or add -all",
+        'Error! This prefix names every key, so nothing was deleted. Fill in its empty part, or run "kv delete -recurse -all"',
       );
     if (recurse && cas) throw new CliError("Error! Cannot specify -cas with -recurse!");
     if (cas && index === 0) throw new CliError("Error! Must specify -modify-index with -cas!");

@@ -96,7 +96,9 @@ Apps and agents that reach it will miss the other cluster's keys and locks.`,
     const { operator } = await call.client();
     await attempt("Error keeping the server", () => operator.raftKeep());
     call.print("This server now serves as a cluster of its own.");
-    call.print('If the other cluster still lists it, run "proconsul operator raft remove-peer" there.');
+    call.print(
+      'If the other cluster still lists it, run "proconsul operator raft remove-peer -address=ADDRESS" there.',
+    );
     return 0;
   },
 };
