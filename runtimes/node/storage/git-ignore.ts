@@ -47,7 +47,7 @@ export function ignoreIn(dir: string, patterns: readonly string[]): void {
     if (lines === "") return;
     // The agent's user may own the directory, so root must not write through a link that it finds there.
     if (present !== null) rmSync(path);
-    writeFileSync(path, (present ?? HEAD) + lines, { flag: "wx" });
+    writeFileSync(path, (present ?? HEAD) + lines, { flag: "wx", mode: 0o600 });
     const { uid, gid } = statSync(dir);
     if (process.getuid?.() === 0) lchownSync(path, uid, gid);
   });

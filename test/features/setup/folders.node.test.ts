@@ -29,6 +29,7 @@ test("under a strict umask, setup keeps the config readable by the agent's user 
     var: "755",
     "var/lib": "755",
     "var/lib/data": "700",
+    "var/lib/data/.gitignore": "600",
     "var/lib/data/agent-authority.pem": "600",
     "var/lib/data/init-settings.json": "600",
     "var/lib/data/management.token": "600",

@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Fleet, untilLogged } from "./fleet.ts";
 
-test("secrets create writes four files for their owner alone, and never replaces one", async (t) => {
+test("secrets create writes four files and a .gitignore for their owner alone, and never replaces one", async (t) => {
   const fleet = await Fleet.create(t);
   const paths = readdirSync(fleet.secrets).map((name) => join(fleet.secrets, name));
   assert.deepEqual(
     [fleet.secrets, ...paths].map((path) => statSync(path).mode & 0o777),
-    [0o700, 0o600, 0o600, 0o600, 0o600],
+    [0o700, 0o600, 0o600, 0o600, 0o600, 0o600],
   );
   const before = paths.map((path) => readFileSync(path, "utf8"));
   await assert.rejects(fleet.makeSecrets("secrets"), /exists, and a datacenter may depend on it/);
