@@ -94,6 +94,7 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
   await succeeds("services drain -id=web-1 -force -grace=1ms");
   const dead = await home();
   await dead.signal("SIGKILL");
+  const diedAt = Date.now();
   await eventually(old.output, async () => {
     const seen = await copies();
     assert.ok(seen?.length !== 0);
@@ -110,6 +111,8 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
   assert.equal(await next.code, 7, next.output());
 
   // The dead server brings back its copy, with the maintenance that has ended meanwhile.
+  // Within the TTL, that copy would look like one of a killed `run`, whose maintenance must stay.
+  await eventually("the TTL is over", () => Date.now() > diedAt + 7000);
   dead.start();
   await eventually("the old copy is back", async () => {
     const reply = await fetch(`${dead.base}/v1/agent/service/web-1?token=${ROOT}`).catch(() => null);
