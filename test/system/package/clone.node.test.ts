@@ -117,10 +117,10 @@ test("the package and the image's build context leave out what `secrets create` 
   for (const name of ["package.json", "docs/containers.md"]) cpSync(join(root, name), join(clone, name));
   const made = join(folder.path, "secrets");
   await succeed([process.execPath, "runtimes/cli.ts", "secrets", "create", made], root);
-  const secrets = readdirSync(made).filter((name) => name !== "agent-ca.pem");
+  const secrets = readdirSync(made).filter((name) => name !== "agent-ca.pem" && name !== ".gitignore");
   assert.ok(secrets.includes("server.env"));
   for (const place of ["secrets", "docs/secrets", "examples/compose/secrets", "examples/compose/saved"])
-    cpSync(made, join(clone, place), { recursive: true });
+    for (const name of secrets) cpSync(join(made, name), join(clone, place, name));
   const packed = await succeed(["npm", "pack", "--dry-run", "--json", "--ignore-scripts"], clone);
   assert.ok(packed.includes("docs/containers.md"));
   // The last matching line decides.
