@@ -2,7 +2,6 @@
 // kills that shell but not this process, which would keep running and hold its ports. So the end of a shell that only
 // waits for this process counts as the signal. A shell that has started it with `&` may end when it likes.
 import { readlinkSync } from "node:fs";
-import { firstParent } from "../../first-parent.ts";
 import { hasProc, INIT, type ProcessRow, procFile, procRow, SHELL } from "./process-table.ts";
 import { ifAvailable } from "./system-answers.ts";
 
@@ -14,6 +13,7 @@ const ONE_COMMAND = /^(?:"?proconsul\b|node agent\.ts\b)[^&|;]*$/;
 export function whenShellEnds(ended: () => void): () => void {
   const chain = waiters();
   if (chain.length === 0 && !ONE_COMMAND.test(process.env.npm_lifecycle_script ?? "")) return () => {};
+  const firstParent = (globalThis as { PROCONSUL_SHELL?: number }).PROCONSUL_SHELL ?? process.ppid;
   const timer = setInterval(() => {
     // A process that ends gives its children another parent at once, whereas its own ID may stay as a zombie.
     const isLeft = ({ pid, parent }: ProcessRow): boolean => (procRow(pid)?.parent ?? parent) !== parent;
