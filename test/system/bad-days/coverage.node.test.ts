@@ -10,6 +10,7 @@ const OF_A_WORKER = ["The datacenter's memory is full"];
 /** The rows and sections that the tests of their own feature go through. */
 const TESTED_ELSEWHERE = new Map([
   ["while this server was running", "runtimes/node/storage/moved-data.node.test.ts"],
+  ["another cluster counts on this server", "system/clusters/fenced-server.node.test.ts"],
   ["lost contact with the server", "rpc/silent-server.node.test.ts"],
   ["the leader has committed nothing", "server/consensus/commit-watchdog.node.test.ts"],
   ["no memory for more large request bodies", "http/body-budget.node.test.ts"],
