@@ -14,7 +14,8 @@ messages.bind("\0" + path[1:] if path.startswith("@") else path)
 
 
 def say(**what):
-    print(json.dumps(what), flush=True)
+    # The program writes to the same pipe. With PYTHONUNBUFFERED, print would send the line and its end separately.
+    os.write(1, (json.dumps(what) + "\n").encode())
 
 
 main = os.fork()
