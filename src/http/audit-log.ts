@@ -7,6 +7,7 @@ import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
 import { escapeOf } from "../util/json.ts";
+import { LINE_BREAKERS } from "../util/line-breakers.ts";
 import type { Counter } from "../util/metric-instruments.ts";
 import { QueryString } from "./query-string.ts";
 import type { Reply } from "./reply.ts";
@@ -14,8 +15,6 @@ import type { HttpRequest } from "./request.ts";
 import { redacted } from "./canonical-path.ts";
 import { tokenOf } from "./request-token.ts";
 
-/** Characters that JSON allows unescaped, but that terminals and line splitters act on. */
-const UNSAFE = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
 /** Matches a token ID in a path, for masking. Users can easily send the secret instead of the accessor by mistake. */
 const TOKEN_PATH = /^(\/+v1\/+acl\/+token\/+[\da-f]{8})[^/]+/i;
 
@@ -63,7 +62,7 @@ export class AuditLog {
     const timestamp = new Date(wallMs).toISOString();
     const auth = { accessor_id: rights?.accessorId ?? "unknown" };
     const payload = { id, version: "1", type: "HTTPEvent", timestamp, auth, ...fields };
-    const line = `${JSON.stringify({ created_at: timestamp, event_type: "audit", payload }).replace(UNSAFE, escapeOf)}\n`;
+    const line = `${JSON.stringify({ created_at: timestamp, event_type: "audit", payload }).replace(LINE_BREAKERS, escapeOf)}\n`;
     for (const file of this.#files) {
       try {
         file.write(line);

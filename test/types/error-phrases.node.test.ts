@@ -42,7 +42,6 @@ const ALLOWED: Record<string, number> = {
   "runtimes/node/sockets/descriptor-limit.ts": 1,
   "runtimes/testing/from-folder.ts": 1,
   "runtimes/unsupported-runtime.ts": 1,
-  "src/agent/local/persistence.ts": 1,
   "src/agent/telemetry/sinks/otlp-format.ts": 1,
   "src/cli/error-text.ts": 6,
   "src/client/api/agent-admin.ts": 1,

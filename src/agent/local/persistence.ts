@@ -8,6 +8,7 @@ import { isCheckStatus } from "../../check/status-and-thresholds.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
+import { hasLapsed } from "../../types/heartbeat-check.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import type { Decoder } from "../../util/decode-json.ts";
@@ -272,7 +273,7 @@ export class LocalPersistence {
     // The state of a TTL check is persisted by `renewed`, with an expiry.
     if (spec?.kind === "ttl") {
       // If the wall clock is set back, the last renewal would seem fresh, and a dead instance would pass again.
-      if (Status === "critical" && Output.startsWith("TTL expired")) this.#forget("checks/state/", CheckID);
+      if (Status === "critical" && hasLapsed(Output)) this.#forget("checks/state/", CheckID);
       return;
     }
     if (spec === null || source === "local") return;

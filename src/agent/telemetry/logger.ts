@@ -2,6 +2,7 @@
 // clients of `/v1/agent/monitor`.
 import type { LogEvent, LogLevel, Platform } from "../../platform.ts";
 import { escapeOf } from "../../util/json.ts";
+import { LINE_BREAKERS } from "../../util/line-breakers.ts";
 
 const LEVELS: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error"];
 const TAGS: Record<LogLevel, string> = {
@@ -24,7 +25,7 @@ export function formatText(event: LogEvent, wallMs: number): string {
     if (fields.length > 0) line += `: ${fields.join(" ")}`;
   }
   // Escape control characters, so that user input cannot inject log lines or terminal sequences, or reorder a line.
-  return line.replaceAll(/[^\P{Cc}\t]|[\u2028-\u202e\u2066-\u2069]/gu, escaped);
+  return line.replaceAll(LINE_BREAKERS, escaped);
 }
 
 function escaped(control: string): string {
@@ -41,7 +42,7 @@ export function formatJson(event: LogEvent, wallMs: number): string {
     "@module": event.module,
     "@timestamp": new Date(wallMs).toISOString(),
     ...event.fields,
-  }).replaceAll(/[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, escapeOf);
+  }).replaceAll(LINE_BREAKERS, escapeOf);
 }
 
 function quoted(value: unknown): string {

@@ -1,5 +1,6 @@
 // `new worker`: writes a Cloudflare Worker project that is a datacenter.
 import { utf8 } from "../../../util/bytes.ts";
+import { asOperand } from "../../../util/shell-word.ts";
 import { CliError, type CliCommand, type Invocation, UsageError } from "../../command.ts";
 import type { PackageSource } from "../../io.ts";
 import { hint } from "../../shell-hints.ts";
@@ -56,9 +57,8 @@ In a clone, that is built first, which may download the build's tools: about
       });
       await call.writeFile(`${dir}/${path}`, typeof content === "string" ? utf8(content) : content, 0o644);
     }
-    const place = /^[\w./][\w./-]*$/.test(dir) ? dir : `-- '${dir.replaceAll("'", "'\\''")}'`;
     call.print(
-      `Wrote the Worker "${name}". Next:\n\n${hint(io.env, `cd ${place}`)}\n  npm install\n  npx wrangler dev\n\n${INSTALL_NOTE}`,
+      `Wrote the Worker "${name}". Next:\n\n${hint(io.env, `cd ${asOperand(dir)}`)}\n  npm install\n  npx wrangler dev\n\n${INSTALL_NOTE}`,
     );
     return 0;
   },

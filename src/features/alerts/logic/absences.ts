@@ -10,6 +10,7 @@ import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
+import { asOperand } from "../../../util/shell-word.ts";
 import { type AlertFinding, plain, wantedBy } from "./finding.ts";
 import { SUBJECTS_MAX } from "./machine.ts";
 import { nameMatcher } from "./name-patterns.ts";
@@ -134,8 +135,7 @@ export class Absences {
       });
       if (wanted.size === 0) continue;
       const Headline = plain(`${Name} has no instance left.`);
-      const word = /^\w[\w.-]*$/.test(Name) ? Name : `-- '${Name.replaceAll("'", "'\\''")}'`;
-      const Summary = plain(`${Headline} If that is on purpose, run: proconsul alerts retire ${word}`);
+      const Summary = plain(`${Headline} If that is on purpose, run: proconsul alerts retire ${asOperand(Name)}`);
       const gone = { Instances: [], GoneMs: goneMs };
       found.set(`service/${key}`, { Kind: "service", Name, Summary, Headline, ...gone, wanted, causes: ["outage"] });
     }
