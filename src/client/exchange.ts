@@ -177,8 +177,9 @@ export class Exchange {
   }
 
   /**
-   * A request with credentials stays in its origin. Following it up to HTTPS would hide that every request sends them
-   * in plain text first. The program's `fetch` may add credentials too, so it stays on its host.
+   * A request with credentials follows a redirect only within an HTTPS origin. Anybody on the way can forge one from
+   * HTTP, and one up to HTTPS would hide that every request sends them in plain text first. The program's `fetch` may
+   * add credentials too, so it stays on its host.
    */
   #mayFollow({ headers }: RequestInit, from: URL, to: URL): boolean {
     const { fetch, headers: own } = this.#sender;
@@ -186,7 +187,8 @@ export class Exchange {
       !new Headers(own).keys().next().done ||
       (headers as Headers).has("X-Consul-Token") ||
       this.#url.includes("/v1/acl/");
-    return from.origin === to.origin || (!hasSecret && (!fetch || isUpgrade(from, to)));
+    if (from.origin === to.origin) return !hasSecret || from.protocol === "https:";
+    return !hasSecret && (!fetch || isUpgrade(from, to));
   }
 
   /** Checks the headers as they are now, before the request waits. */

@@ -275,7 +275,8 @@ export class Transport {
   }
 
   async #exchange(request: ClientRequest, isWhole: boolean): Promise<Reply> {
-    const { method, path, query, options = {}, outcomes } = request;
+    const { method, query, options = {}, outcomes } = request;
+    const path = request.path.replace(/^[^?]*/, cleanPath);
     const { signal, via, at, onProgress } = options as ReplicaReadOptions;
     const { base, datacenter } = this.identity(options);
     const target = path + queryString(query, options, datacenter);
@@ -436,16 +437,12 @@ export function segment(name: string): string {
   return encodeURIComponent(name);
 }
 
-/**
- * Encodes a key as a path, keeping its slashes. The empty key gives "". Leading and repeated slashes are removed,
- * because the agent would redirect to the clean path and a streamed body cannot be resent.
- */
+/** Removes leading and repeated slashes. Not every request would follow the redirect to the clean path. */
+const cleanPath = (path: string): string => path.replace(/(^|\/)\/+/g, "$1");
+
+/** Encodes a key as a clean path, keeping its slashes. The empty key gives "". */
 export function segments(key: string): string {
-  return key
-    .replace(/(^|\/)\/+/g, "$1")
-    .split("/")
-    .map(segment)
-    .join("/");
+  return cleanPath(key).split("/").map(segment).join("/");
 }
 
 /** A key as the agent sees it in a path. */

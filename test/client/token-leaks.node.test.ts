@@ -99,6 +99,25 @@ test("a redirect up to HTTPS does not hide that a secret has travelled in plain 
   assert.equal(await status.leader(), "a");
 });
 
+test("a client with a secret follows no redirect from HTTP, even within the origin", async (t) => {
+  const seen: unknown[] = [];
+  const address = await serve(t, ({ url }, response) => {
+    seen.push(url);
+    if (url === "/moved") response.end('"a"');
+    else response.writeHead(307, { location: "/moved" }).end();
+  });
+  for (const secret of [{ token: "t" }, { headers: { Authorization: "Bearer t" } }])
+    await assert.rejects(createClient({ address, ...secret }).status.leader(), /redirect to \/moved was not followed/);
+  assert.deepEqual(seen, ["/v1/status/leader", "/v1/status/leader"]);
+});
+
+test("a path with two slashes in a row needs no redirect", async (t) => {
+  const { address, seen } = await bystander(t);
+  const { transport } = createClient({ address, token: "t" });
+  await transport.send({ method: "PUT", path: "/agent//check/pass/a?note=http://b" });
+  assert.deepEqual(seen, ["/v1/agent/check/pass/a?note=http://b"]);
+});
+
 test("a client without credentials follows a redirect to another host, but not with a login", async (t) => {
   const other = await bystander(t);
   const address = await serve(t, ({ url }, response) =>

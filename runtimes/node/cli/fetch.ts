@@ -32,7 +32,8 @@ type Open = (url: URL, options: RequestOptions, answered: (message: IncomingMess
 
 /**
  * Returns a `fetch` that uses these options. Same-origin redirects are followed with the original method and body.
- * Cross-origin redirects are returned to the caller, because the request may contain a token.
+ * Cross-origin redirects are returned to the caller, because the request may contain a token. So is any redirect from
+ * HTTP for a request that has one, because anybody on the way can forge it.
  */
 export function cliFetch(options: CliTransportOptions, secure?: Promise<Open>): Fetch {
   async function follow(address: string, init: RequestInit, headers: Headers, zips = false): Promise<LightResponse> {
@@ -51,6 +52,7 @@ export function cliFetch(options: CliTransportOptions, secure?: Promise<Open>): 
       const response = new LightResponse(message, isZipped ? unzipped(message) : message);
       const location = response.headers.get("location");
       if (location === null || !REDIRECTS.has(response.status) || !URL.canParse(location, url)) return response;
+      if (url.protocol === "http:" && "x-consul-token" in settings.headers) return response;
       const next = new URL(location, url);
       // A stream can be sent only once.
       if (left === 0 || next.origin !== url.origin || init.body instanceof ReadableStream) return response;

@@ -14,7 +14,7 @@ const server = createServer((request, response) => {
   }
   let body = "";
   request.on("data", (chunk: Buffer) => (body += chunk.toString()));
-  request.on("end", () => response.end([request.method, request.url, request.headers["x-consul-token"], body].join()));
+  request.on("end", () => response.end([request.method, request.url, request.headers["x-given"], body].join()));
 });
 let base = "";
 before(async () => {
@@ -23,13 +23,18 @@ before(async () => {
 after(() => server.close());
 
 const fetch = cliFetch({});
-const asked = { method: "PUT", body: "value", headers: { "X-Consul-Token": "t" } };
+const asked = { method: "PUT", body: "value", headers: { "X-Given": "t" } };
 
 for (const status of [301, 302, 307, 308])
   test(`CLI fetch: a ${status} redirect keeps the method, headers and body`, async () => {
     const answer = await fetch(`${base}/${status}/${encodeURIComponent("/a?b=c")}`, asked);
     assert.deepEqual([answer.status, await answer.text()], [200, "PUT,/a?b=c,t,value"]);
   });
+
+test("CLI fetch: a request with a token follows no redirect from HTTP", async () => {
+  const answer = await fetch(`${base}/307/%2Fa`, { headers: { "X-Consul-Token": "t" } });
+  assert.deepEqual([answer.status, await answer.text()], [307, "elsewhere"]);
+});
 
 test("CLI fetch: cross-origin, streamed and endless redirects are returned, not followed", async () => {
   const elsewhere = await fetch(`${base}/307/${encodeURIComponent("http://127.0.0.1:1/a")}`, asked);
@@ -49,11 +54,11 @@ test("CLI fetch: a watch gets its socket, and so knows that it keeps no process 
 
 test("CLI fetch: the light stand-ins have the members of Response and Headers that the client does not use", async () => {
   const light = fetch.light!;
-  const headers = new light.Headers([["X-Consul-Token", "t"]]);
-  headers.append("x-consul-token", "u");
+  const headers = new light.Headers([["X-Given", "t"]]);
+  headers.append("x-given", "u");
   headers.set("Other", "v");
   headers.delete("other");
-  assert.deepEqual([...headers], [["x-consul-token", "t, u"]]);
+  assert.deepEqual([...headers], [["x-given", "t, u"]]);
   const answer = await light.fetch(`${base}/a`, { ...asked, headers });
   assert.equal(answer.bodyUsed, false);
   assert.equal(new TextDecoder().decode(await answer.clone().bytes()), "PUT,/a,t, u,value");
