@@ -122,6 +122,8 @@ export interface StrayServer {
   Address: string;
   /** An agent of the cluster that counts on it. */
   From: string;
+  /** False if an operator has kept it, or no leader has confirmed the claim. */
+  IsFenced: boolean;
 }
 
 /** An address of the agent that its machine does not have. */

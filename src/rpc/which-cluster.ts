@@ -34,6 +34,9 @@ export interface Successor {
   readonly isConfirmed: boolean;
 }
 
+/** Begins the cluster ID of a fenced server. No agent's ID equals that one, so those that had adopted it give it up. */
+export const FENCED_PREFIX = "fenced ";
+
 /** True if the first server's Raft configuration has the second one's node ID or address. */
 const countsOn = ({ servers }: ClusterIdentity, { id, address }: Peer): boolean =>
   servers.some((each) => each.id === id || each.address === address);

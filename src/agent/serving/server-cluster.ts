@@ -4,7 +4,7 @@ import { findServer } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import { NO_LOG } from "../../rpc/raft-cluster.ts";
 import type { Peer } from "../../rpc/peer-calls.ts";
-import type { ClusterIdentity } from "../../rpc/which-cluster.ts";
+import { type ClusterIdentity, FENCED_PREFIX } from "../../rpc/which-cluster.ts";
 import type { Server } from "../../server/server.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";
@@ -62,8 +62,7 @@ export class ServerCluster {
       id: config.nodeId,
       address: serverAddress(config),
       name: config.nodeName,
-      // No agent's ID equals this one, so those that had adopted a fenced server give it up.
-      cluster: server.fence === null ? this.value : `fenced ${this.value}`,
+      cluster: server.fence === null ? this.value : FENCED_PREFIX + this.value,
       servers: server.hasRaftState ? server.group.servers.map((each) => ({ ...each, name: nameOf(each.id) })) : [],
       isLeading: server.leading,
       hasLeader: server.leader !== null,

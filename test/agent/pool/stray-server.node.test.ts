@@ -8,7 +8,7 @@ import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
 import { callAction, FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
-import { examine, found } from "../../features/setup/doctor-support.ts";
+import { examine, found, type } from "../../features/setup/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
@@ -188,6 +188,21 @@ test("a server that was kept is not fenced again, until it loses its log", async
   s1.log = new MemoryLogStore();
   await s1.restart();
   await cluster.until(() => s1.server.fence !== null, "it is fenced again");
+});
+
+test("once a server is kept, no doctor advises that again, and the advised removal ends the finding", async (t) => {
+  const { cluster, s1, s2, s3, client } = await tutorial(t);
+  await returnEmpty([s1]);
+  await cluster.advance(15_000);
+  for (const node of cluster.nodes) assert.match((await found(node, "stray-server")).Remedy, /raft keep/, node.name);
+  assert.equal(await send(s1, "PUT", KEEP), 200);
+  for (const node of cluster.nodes) assert.doesNotMatch(JSON.stringify(await examine(node)), /raft keep/, node.name);
+  const removal = `proconsul operator raft remove-peer -address=${s1.address}`;
+  for (const node of [s2, s3, client])
+    assert.ok((await found(node, "stray-server")).Remedy.includes(removal), node.name);
+  assert.equal((await type(client, removal)).code, 0);
+  await cluster.advance(60_000);
+  for (const node of cluster.nodes) assert.doesNotMatch(JSON.stringify(await examine(node)), /stray-server/, node.name);
 });
 
 test("a fence for the address alone outlasts silence, and ends when that cluster's leader stops listing it", async (t) => {

@@ -3,7 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { serverTags } from "../../../agent/pool/member-tags.ts";
 import type { StrayServer } from "../../../doctor/facts.ts";
-import { type ClusterIdentity, askCluster, isStrayFrom } from "../../../rpc/which-cluster.ts";
+import { type ClusterIdentity, askCluster, FENCED_PREFIX, isStrayFrom } from "../../../rpc/which-cluster.ts";
 
 const SERVERS_MAX = 32;
 
@@ -35,14 +35,17 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
   const found = new Map<string, StrayServer>();
   // The other cluster may be silent by now.
   const From = forming?.strays.fence.fencedBy ?? null;
-  if (From !== null) found.set(serverAddress(config), { Name: config.nodeName, Address: serverAddress(config), From });
+  const here = serverAddress(config);
+  if (From !== null) found.set(here, { Name: config.nodeName, Address: here, From, IsFenced: true });
   for (const other of all.filter(isForeign)) {
     const claimed = own.find((each) => isStrayFrom(each, other));
-    const isOurs = remembered.includes(other.address) || own.some((each) => isStrayFrom(other, each));
+    // A client agent may remember a removed server, so its memory counts only while its cluster is silent.
+    const isOurs = own.length === 0 ? remembered.includes(other.address) : own.some((each) => isStrayFrom(other, each));
     // The remedy sets a server's data aside, so one that merely belongs to another cluster is not named.
     if (claimed === undefined && !isOurs) continue;
-    const { name: Name, address: Address } = claimed ?? other;
-    found.set(Address, { Name, Address, From: claimed === undefined ? config.nodeName : other.name });
+    const { name: Name, address: Address, cluster: id } = claimed ?? other;
+    const IsFenced = id.startsWith(FENCED_PREFIX);
+    found.set(Address, { Name, Address, From: claimed === undefined ? config.nodeName : other.name, IsFenced });
   }
   return [...found.values()];
 }
