@@ -141,7 +141,12 @@ export const mayBatch = <A>({ isBatchable, wide }: CommandEndpoint<A, unknown>, 
 
 /** A command to propose with the function that reads its result, or an answer that needs no log entry. */
 export type Prepared<R> =
-  | { readonly command: Command; readonly reply: (result: CommandResult) => R }
+  | {
+      readonly command: Command;
+      readonly reply: (result: CommandResult) => R;
+      /** Surrounds the proposal, for an endpoint that must know of its commands that the store does not show yet. */
+      readonly around?: <T>(propose: () => T | Promise<T>) => Promise<T>;
+    }
   /** `isRenewal` keeps it out of the log even with an idempotency key, because a late repeat expires by itself. */
   | { readonly answer: R | Promise<R>; readonly isRenewal?: true };
 

@@ -121,7 +121,9 @@ export class Writes {
     if (prepared.command.type === "coordinate.update" && this.#host.duties.coordinates.takes(prepared.command, source))
       return prepared.reply({ ok: true, value: true });
     const command = write === null ? prepared.command : { ...prepared.command, once: write };
-    return andThen(this.proposeForClient(command, by, startedMs, sample), prepared.reply);
+    const propose = (): R | Promise<R> =>
+      andThen(this.proposeForClient(command, by, startedMs, sample), prepared.reply);
+    return prepared.around?.(propose) ?? propose();
   }
 
   /** Runs a command on any server. @throws OperationalError `not-leader` unless its endpoint allows that. */

@@ -33,8 +33,28 @@ export function refuseNamesake(service: UrlInstance, held: UrlInstance | null | 
   throw invalid(`Another URL has the same default ID, ${quote(service.ID)}: give this one an ID of its own`);
 }
 
-/** The registrations under way, by agent and folded ID. */
-const underWay = new WeakMap<Agent, Map<string, UrlInstance[]>>();
+/** The registrations under way, by their place and folded ID. */
+const underWay = new WeakMap<object, Map<string, UrlInstance[]>>();
+
+/**
+ * Holds a default ID for this URL until `register` has ended.
+ * @param place an agent, or the leader's store
+ * @throws OperationalError if a namesake holds it there.
+ */
+export async function whileHolding<T>(place: object, service: UrlInstance, register: () => T | Promise<T>): Promise<T> {
+  if (!hasDefaultId(service)) return register();
+  const id = fold(service.ID);
+  const all = underWay.getOrInsertComputed(place, () => new Map());
+  const holders = all.getOrInsert(id, []);
+  refuseNamesake(service, holders[0]);
+  holders.push(service);
+  try {
+    return await register();
+  } finally {
+    holders.pop();
+    if (holders.length === 0) all.delete(id);
+  }
+}
 
 /**
  * Runs a registration, unless the agent has a namesake of its URL or is registering one. A stack may replace any.
@@ -50,18 +70,7 @@ export async function unlessNamesake(
   if (c.query.has("take-over") || !hasDefaultId(service)) return register();
   await c.act(authorize, [toRegister(service.Service)]);
   await agent.local.load();
-  const id = fold(service.ID);
-  const all = underWay.getOrInsertComputed(agent, () => new Map());
-  const others = all.get(id) ?? [];
-  refuseNamesake(service, others[0]);
-  for (const [each, record] of agent.local.state.services)
-    if (fold(each) === id) refuseNamesake(service, record.service);
-  all.set(id, others);
-  others.push(service);
-  try {
-    return await register();
-  } finally {
-    others.pop();
-    if (others.length === 0) all.delete(id);
-  }
+  for (const [id, record] of agent.local.state.services)
+    if (fold(id) === fold(service.ID)) refuseNamesake(service, record.service);
+  return whileHolding(agent, service, register);
 }

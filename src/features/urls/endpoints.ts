@@ -17,7 +17,7 @@ import { refused } from "../../types/error.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { isLoopback } from "../../util/ip-address.ts";
-import { refuseNamesake } from "./default-ids.ts";
+import { refuseNamesake, whileHolding } from "./default-ids.ts";
 
 /** The most that a check's URL, headers and body may take as JSON. */
 const SPEC_CHARS_MAX = 16_384;
@@ -73,6 +73,7 @@ export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
     }));
     return {
       command: { ...fieldsOf(args), checks: bounded, datacenter, cluster },
+      ...(!args.takesOver && { around: (propose) => whileHolding(state, service, propose) }),
       reply(result) {
         if (!result.ok) throw refused(result.error.message);
         return result.value as true | Declined;

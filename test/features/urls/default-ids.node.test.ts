@@ -5,7 +5,7 @@ import { registerUrl } from "../../../src/client/discovery/url-service.ts";
 import { createAgent } from "../../../src/index.ts";
 import { Sleeper } from "../../runtimes/cloudflare/sleeper.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
-import { datacenter, URL } from "./datacenter.ts";
+import { datacenter, ROOT, URL } from "./datacenter.ts";
 
 const REFUSED = /same default ID.*give this one an ID/;
 const PAIRS = [
@@ -45,6 +45,26 @@ test("of two such URLs that arrive at once, one is refused", async (t) => {
   await cluster.run(Promise.all(PAIRS[0].map((url) => registerUrl(put, "api", url))));
   assert.deepEqual(statuses.toSorted(), [200, 400]);
 });
+
+for (const isApp of [false, true])
+  test(`of two such URLs that arrive at two servers at once, one is refused (an app's token: ${isApp})`, async (t) => {
+    const dc = await datacenter(t, 3, { hasAcls: true });
+    await dc.lead(dc.first);
+    const tokens = [ROOT, isApp ? (await dc.token('service "api" { policy = "write" }')).SecretID : ROOT];
+    const statuses: number[] = [];
+    const add = (url: string, at: number): Promise<string> => {
+      const server = dc.cluster.servers[at + 1]!;
+      const headers = { "X-Consul-Token": tokens[at]! };
+      const put = async (service: object) =>
+        (statuses[at] = (await server.fetch("PUT", "/v1/catalog/register-url", service, headers)).status);
+      return registerUrl(put, "api", url);
+    };
+    await dc.cluster.advance(1000);
+    await dc.cluster.run(Promise.all(PAIRS[0].map(add)));
+    assert.deepEqual(statuses.toSorted(), [200, 400]);
+    const [{ Service }] = (await dc.ok(dc.first, "GET health/service/api")).json();
+    assert.equal(URL + Service.Meta.base_path, PAIRS[0][statuses.indexOf(200)]);
+  });
 
 test("Worker: a URL does not replace another with the same default ID", async () => {
   const object = new Sleeper();
