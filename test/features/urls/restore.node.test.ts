@@ -6,6 +6,7 @@ import { createAgent } from "../../../src/index.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import { Sleeper } from "../../runtimes/cloudflare/sleeper.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
+import { type } from "../setup/doctor-support.ts";
 import { datacenter, SECRET, URL, WITH_SECRET } from "./datacenter.ts";
 
 const PASSING = ["proconsul-urls passing"];
@@ -42,6 +43,21 @@ test("new servers call a restored URL, which never turns critical, and so do lat
   await cluster.advance(30_000);
   assert.deepEqual(await dc.instances(), PASSING);
   assert.notEqual(web.calls.at(-1)!.by, "s1");
+});
+
+test("`status` vouches for no restored node until the leader has judged it", async (t) => {
+  const bytes = await snapshot(t, (dc) => dc.client());
+  const { cluster, first, ok } = await datacenter(t, 1);
+  await cluster.advance(30_000);
+  await ok(first, "PUT snapshot", bytes);
+  const status = async () => (await type(first, "status")).out;
+  for (let seconds = 0; seconds < 55; seconds += 5) {
+    assert.match(await status(), /^No known problems\n[^]*A snapshot was just restored/, `after ${seconds} s`);
+    await cluster.advance(5000);
+  }
+  await cluster.advance(15_000);
+  assert.match(await status(), /^1 problem\n/);
+  assert.doesNotMatch(await status(), /just restored/);
 });
 
 test("a later leader takes the URLs over if the one that restored did not", async (t) => {

@@ -13,6 +13,8 @@ import type { RouteHealth } from "../../../../types/route-health.ts";
 /** Longer than an agent holds a request while there is no leader. */
 const SILENCE_MS = 15_000;
 const JOURNAL_ROWS = 400;
+/** The leader gives the agents of a restored catalog this long to join. */
+const RESTORED = "1m";
 
 /** A reply, `lacking` if the agent has no such route, as with Consul, or `failed`. */
 export type Extra<T> = T | "lacking" | "failed";
@@ -32,6 +34,8 @@ export interface StatusFacts {
   readonly journal: Extra<ChangesRow[]>;
   /** The journal's rows about checks, which reach further back. */
   readonly checkRows: readonly ChangesRow[];
+  /** A snapshot was restored within `RESTORED`. Only a token with operator:read or acl:read is told. */
+  readonly isRestored: boolean;
   readonly routes: Extra<RouteHealth>;
   readonly alerts: Extra<AlertStatus>;
   readonly servers: Extra<Health>;
@@ -65,7 +69,7 @@ async function readAll(
   given: ReadOptions,
   hasLeader: boolean,
 ): Promise<StatusFacts> {
-  const { transport, changes } = client;
+  const { transport, changes, history } = client;
   const over = new AbortController();
   const options = { ...given, signal: over.signal };
   const get = <T>(path: string): Promise<Extra<T>> =>
@@ -77,12 +81,13 @@ async function readAll(
     );
   const recent = (...kinds: JournalKind[]): Promise<Extra<ChangesRow[]>> =>
     extra(changes.recent({ ...options, kinds, limit: JOURNAL_ROWS }) as Promise<ChangesRow[]>);
-  const [catalog, mayRead, agent, failing, journal, routes, alerts, servers] = await Promise.all([
+  const [catalog, mayRead, agent, failing, journal, restores, routes, alerts, servers] = await Promise.all([
     readRows(client, name, options),
     mayReadAll(client, name, options),
     get<AgentKind>("internal/ui/self"),
     extra(changes.failing(options)),
     recent("kv", "config", "service", "check"),
+    extra(history.all({ ...options, kinds: ["restore"], since: RESTORED, limit: 1 })),
     get<RouteHealth>("routes/health"),
     hasLeader ? get<AlertStatus>("alerts") : ("failed" as const),
     hasLeader && name === undefined ? extra(readServers()) : ("failed" as const),
@@ -102,6 +107,7 @@ async function readAll(
     failing,
     journal,
     checkRows,
+    isRestored: !!known(restores)?.value.Rows.length,
     routes,
     alerts,
     servers,

@@ -153,7 +153,7 @@ function verdictOf(
   name: string | undefined,
   { catalog, services, routes, open, nowMs }: Findings,
 ): Pick<StatusReport, "State" | "Headline" | "Notes"> {
-  const { hasLeader, isPartial } = facts;
+  const { hasLeader, isPartial, isRestored } = facts;
   const alerts = known(facts.alerts);
   const servers = known(facts.agent)?.Sleeps ? undefined : known(facts.servers);
   // A service that has lost its last instance is in no list. Its alert remembers it, or else the journal.
@@ -167,7 +167,7 @@ function verdictOf(
   );
   const unchecked = routedWith(routes, "unchecked");
   const ignored = routedWith(routes, "off");
-  const isSure = !isPartial && !unchecked && known(facts.routes) !== undefined;
+  const isSure = !isPartial && !isRestored && !unchecked && known(facts.routes) !== undefined;
   const isEmpty = name === undefined ? hasNoOwnService(services) : services.length === 0;
   const isOut = name !== undefined && !isPartial && services.every((service) => outOf(service) === sizeOf(service));
   const meant = nearest(name ?? "", facts.names).filter((each) => each !== name);
@@ -182,6 +182,8 @@ function verdictOf(
 
   const Notes = [
     !hasLeader && 'This is what one server last knew, and it may be outdated. "proconsul doctor" says why.',
+    isRestored &&
+      "A snapshot was just restored. For up to a minute, nodes and URLs may show the health that they had in it.",
     meant.length > 0 && `Did you mean ${eitherOf(meant)}?`,
     !isEmpty && (name === undefined ? trafficSummary(catalog) : passingSummary(services)),
     ...gone.map(({ Summary }) => `An alert is open: ${shown(Summary)}`),
