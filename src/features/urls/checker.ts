@@ -180,7 +180,7 @@ export class UrlChecker {
     void this.#write(checked);
   }
 
-  /** Writes the verdict until the catalog has it. It compares the check's index, so it brings back no removed check. */
+  /** Writes the verdict until the catalog has it. */
   async #write(checked: Checked): Promise<void> {
     if (checked.isWriting || this.#unwritten(checked) === null) return;
     checked.isWriting = true;
@@ -201,9 +201,7 @@ export class UrlChecker {
     if (verdict === null || stored === null || this.#checks.get(fold(row.CheckID)) !== checked) return null;
     if (stored.Output === verdict.output) checked.isOutputDue = false;
     if (stored.Status === verdict.status && !checked.isOutputDue) return null;
-    const { CreateIndex: _created, ModifyIndex: index, ...rest } = stored;
-    const check = { ...rest, Status: verdict.status, Output: verdict.output };
-    return { type: "txn", operations: [{ kind: "check", verb: "cas", check, index }] };
+    return resultCommand(stored, verdict);
   }
 
   /** Records that the checks of a restore or a rebuild are this cluster's. Only released checks can be claimed. */
@@ -234,6 +232,13 @@ export class UrlChecker {
       if (server.leading) log.warn("failed to record the result of a URL's check", { error });
     }
   }
+}
+
+/** Gives a stored check a result. It compares the check's index, so it brings back no removed check. */
+export function resultCommand(stored: HealthCheck, { status, output }: CheckOutcome): Command {
+  const { CreateIndex: _created, ModifyIndex: index, ...rest } = stored;
+  const check = { ...rest, Status: status, Output: output };
+  return { type: "txn", operations: [{ kind: "check", verb: "cas", check, index }] };
 }
 
 /** The thresholds go on from the stored status, so that one odd result after an election changes nothing. */

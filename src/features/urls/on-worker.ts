@@ -10,6 +10,7 @@ import { OperationalError, refused } from "../../types/error.ts";
 import { isMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 import { quote } from "../../util/quote.ts";
+import { resultCommand } from "./checker.ts";
 
 const UNCHECKED = "This Worker cannot check the restored URL";
 
@@ -74,12 +75,10 @@ async function register({ server: { state }, local }: Agent, id: string, rows: r
 /** Nobody checks this URL, so it must not look healthy. */
 async function markUnchecked({ server }: Agent, rows: readonly UrlCheck[], error: unknown): Promise<void> {
   if (!(error instanceof OperationalError)) throw error;
-  const Output = `${UNCHECKED}: ${error.message}`;
+  const output = `${UNCHECKED}: ${error.message}`;
   for (const { CheckID } of rows) {
     const stored = server.state.check(URL_NODE, CheckID).value;
     if (stored === null || (stored.Status === "critical" && stored.Output.startsWith(UNCHECKED))) continue;
-    const { CreateIndex: _created, ModifyIndex: index, ...rest } = stored;
-    const check = { ...rest, Status: "critical" as const, Output };
-    await server.write({ type: "txn", operations: [{ kind: "check", verb: "cas", check, index }] }, "restored URL");
+    await server.write(resultCommand(stored, { status: "critical", output }), "restored URL");
   }
 }
