@@ -23,7 +23,8 @@ const DATA_FILES: readonly string[] = (
   "claimed-by fence join-as-new server_metadata.json acl-tokens.json acl-bootstrap-reset auto-certificate.json " +
   "auto-config.json backup-cursor exposed-ports.json own-alerts.json init-settings.json agent-authority.pem " +
   "agent-certificate.json machine-key.pem rotation.json may-found awaits-admission watch-token.json backup.key " +
-  "recall-members.json replaced-servers.json rebuilt-at own-address management.token *-unfinished"
+  "recall-members.json replaced-servers.json rebuilt-at own-address management.token *-unfinished " +
+  "connect-ca-*.secret taken-over upgrade-checked"
 ).split(" ");
 
 const OWN_NAME = new RegExp(
