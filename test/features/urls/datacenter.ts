@@ -18,12 +18,13 @@ export async function datacenter(t: TestContext, size: number, options: ClusterO
   const cluster = await Cluster.start(size, {
     ...options,
     config: { dataDir: "data", ...(options.hasAcls && { acl }), ...options.config },
-    platformOf: ({ name }) => ({
+    platformOf: (node) => ({
       async fetch({ url, headers }) {
         const authorization = headers.get("authorization");
-        web.calls.push({ by: name, url, authorization });
+        web.calls.push({ by: node.name, url, authorization });
         return new Response(`you sent ${authorization}`, { status: web.status });
       },
+      ...options.platformOf?.(node),
     }),
   });
   t.after(() => cluster.stop());
