@@ -10,8 +10,11 @@ export const markIn = (notes = ""): string | undefined =>
 /** True for the output of a check whose heartbeats have stopped. */
 export const hasLapsed = (output: string): boolean => output.startsWith("TTL expired");
 
-/** True for the output of a check that has had no heartbeat since its agent restarted. */
+/** True for the output of a check of `run` that has had no heartbeat since its agent restarted. */
 export const isSilentSinceRestart = (output: string): boolean => output === "" || output === "TTL expired";
 
 /** The name of a check whose program has ended under `run`. Unlike its output, that survives a restart of the agent. */
 export const ENDED_CHECK = "The program has ended";
+
+/** True for the check of a program under `run` that has not ended, as far as its agent knows. */
+export const awaitsRun = (name: string, notes: string): boolean => markIn(notes) !== undefined && name !== ENDED_CHECK;

@@ -7,6 +7,7 @@ import { boundedSpec } from "../../check/defaults-and-limits.ts";
 import type { CheckSpec } from "../../check/spec.ts";
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../types/maintenance.ts";
 import { OperationalError } from "../../types/error.ts";
+import { awaitsRun } from "../../types/heartbeat-check.ts";
 import type { CheckStatus, HealthCheck, NodeService } from "../../types/records.ts";
 import { tokensOfInstance } from "./instance-health.ts";
 import type { LocalChange, LocalCheck, LocalService } from "./local-records.ts";
@@ -331,7 +332,7 @@ export class LocalState {
     this.#allow(registration.spec, source);
     const { spec, warnings } = boundedSpec(registration.spec, this.#options.checkOutputBytesMax ?? 0);
     for (const warning of warnings) this.#options.warn?.(warning, id);
-    const shown = this.#shown(id, spec, registration.status);
+    const shown = this.#shown(registration, spec);
     const check: HealthCheck = {
       ...emptyCheck(this.nodeName, service),
       CheckID: id,
@@ -375,11 +376,12 @@ export class LocalState {
   }
 
   /** Returns a check's initial state: the existing one, else the restored one, else the registered one. */
-  #shown(id: string, spec: CheckSpec, status: CheckStatus | ""): CheckOutcome {
+  #shown({ id, name, notes, status }: LocalCheckRegistration, spec: CheckSpec): CheckOutcome {
     const existing = this.checks.get(id)?.check;
     if (existing !== undefined) return { status: existing.Status, output: existing.Output };
     const restored = this.#restored.get(id);
-    if (restored !== undefined && restored.kind === spec.kind) return restored;
+    // An instance of `run` may have moved meanwhile. The empty output tells a successor not to trust this copy.
+    if (restored?.kind === spec.kind) return awaitsRun(name, notes) ? { ...restored, output: "" } : restored;
     return { status: status === "" ? "critical" : status, output: "" };
   }
 

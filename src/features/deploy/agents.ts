@@ -7,7 +7,7 @@ import { segment } from "../../client/transport.ts";
 import type { AgentServiceHealth } from "../../client/types.ts";
 import { hasLapsed, isSilentSinceRestart, markIn } from "../../types/heartbeat-check.ts";
 import { AGENT_HEADER } from "../../types/instance-headers.ts";
-import { limited, mayPass, type Means } from "./catalog.ts";
+import { limited, mayPass, type Means, ownCheckOf } from "./catalog.ts";
 
 /** Twelve connections miss a balancer that picks among two agents at random once in 2,000 times. */
 const LANES = 4;
@@ -80,10 +80,10 @@ export async function onlyCopyOf(means: Means, id: string, outer: AbortSignal): 
 }
 
 /** An agent that restarts brings back a copy that has moved meanwhile. */
-const isAbandoned = (copy: LocalCopy): boolean =>
-  (copy.Checks ?? []).some(
-    ({ Notes, Output }) => markIn(Notes) !== undefined && (hasLapsed(Output) || isSilentSinceRestart(Output)),
-  );
+function isAbandoned(copy: LocalCopy): boolean {
+  const { Notes, Output = "" } = ownCheckOf(copy) ?? {};
+  return markIn(Notes) !== undefined && (hasLapsed(Output) || isSilentSinceRestart(Output));
+}
 
 /** Reads the headers of an agent's reply about a service's health. @throws ClientError */
 export async function healthHeaders(

@@ -7,7 +7,7 @@ import { within } from "../../client/clock.ts";
 import type { CommandClient } from "../../client/command-client.ts";
 import { isOutage } from "../../client/outage.ts";
 import type { ClientError, Read } from "../../client/transport.ts";
-import type { AgentServiceHealth, ServiceEntry } from "../../client/types.ts";
+import type { AgentServiceHealth, HealthCheck, ServiceEntry } from "../../client/types.ts";
 
 /** The pause between two looks. It also keeps a service that changes all the time from causing a storm of reads. */
 export const PAUSE_MS = 100;
@@ -48,9 +48,12 @@ type Checked = Pick<AgentServiceHealth, "Service" | "Checks">;
 export const maintenanceOf = ({ Service, Checks }: Checked): string | undefined =>
   Checks?.find(({ CheckID }) => CheckID === serviceMaintenanceId(Service.ID))?.Notes;
 
+/** The check that gets an instance's heartbeats, if it has any. */
+export const ownCheckOf = ({ Service, Checks }: Checked): HealthCheck | undefined =>
+  Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`);
+
 /** What tells the process of `run` behind an instance from all others. Undefined for other instances. */
-export const markOf = ({ Service, Checks }: Checked): string | undefined =>
-  markIn(Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`)?.Notes);
+export const markOf = (instance: Checked): string | undefined => markIn(ownCheckOf(instance)?.Notes);
 
 /** Such as "web-1 on n1". */
 export const nameOf = ({ Service, Node }: ServiceEntry): string => `${Service.ID} on ${Node.Node}`;

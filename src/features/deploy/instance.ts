@@ -8,9 +8,18 @@ import { ANSWER_MS, HEDGE_MS } from "../../client/retries-and-timeouts.ts";
 import type { ClientError } from "../../client/transport.ts";
 import type { AgentServiceHealth, ServiceEntry } from "../../client/types.ts";
 import { errorMeans } from "../../types/error-phrases.ts";
-import { ENDED_CHECK, isSilentSinceRestart, markIn } from "../../types/heartbeat-check.ts";
+import { awaitsRun, ENDED_CHECK, isSilentSinceRestart } from "../../types/heartbeat-check.ts";
 import { askAll, type LocalCopy } from "./agents.ts";
-import { isDiscovered, isHealthy, limited, maintenanceOf, markOf, type Means, untilCatalog } from "./catalog.ts";
+import {
+  isDiscovered,
+  isHealthy,
+  limited,
+  maintenanceOf,
+  markOf,
+  type Means,
+  ownCheckOf,
+  untilCatalog,
+} from "./catalog.ts";
 import { durationText } from "./flags.ts";
 import { withPresentToken } from "./present-token.ts";
 
@@ -20,12 +29,13 @@ const KEPT_MS = 86_400_000;
 const TIDY_MS = 15_000;
 const STOPPED = "The program was stopped during maintenance. Its successor will stay in maintenance";
 
-const hasEnded = ({ Checks }: AgentServiceHealth): boolean => (Checks ?? []).some(({ Name }) => Name === ENDED_CHECK);
+const hasEnded = (copy: AgentServiceHealth): boolean => ownCheckOf(copy)?.Name === ENDED_CHECK;
 
 /** A server that returns brings back the copies that have moved meanwhile, with a maintenance that may have ended. */
-const isRevived = (copy: AgentServiceHealth): boolean =>
-  !hasEnded(copy) &&
-  (copy.Checks ?? []).some(({ Notes, Output }) => markIn(Notes) !== undefined && isSilentSinceRestart(Output));
+function isRevived(copy: AgentServiceHealth): boolean {
+  const check = ownCheckOf(copy);
+  return check !== undefined && awaitsRun(check.Name, check.Notes) && isSilentSinceRestart(check.Output);
+}
 
 /** One agent, and the instance's registration there. */
 interface Home {

@@ -18,6 +18,7 @@ import {
   mayPass,
   type Means,
   nameOf,
+  ownCheckOf,
   PAUSE_MS,
 } from "./catalog.ts";
 import { durationFlag, durationText, endDrainCommand, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
@@ -183,8 +184,8 @@ async function watchStable(
 
 /** It changes when another process or registration takes the instance's place. */
 function identityOf(entry: ServiceEntry): string {
-  const { Service, Checks } = entry;
-  const notes = Checks.find(({ CheckID }) => CheckID === `service:${Service.ID}`)?.Notes;
+  const { Service } = entry;
+  const notes = ownCheckOf(entry)?.Notes;
   return markOf(entry) ?? JSON.stringify([nameOf(entry), addressOf(Service), Service.CreateIndex, notes]);
 }
 

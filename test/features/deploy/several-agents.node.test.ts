@@ -68,7 +68,7 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
     "-deadline=1m",
     token,
   ];
-  const run = (address = list): Launched => start(flags, address, "--", ...server(port));
+  const run = (address = list, ...more: string[]): Launched => start(flags, address, ...more, "--", ...server(port));
   /** Each copy in the catalog, as its node and whether it is in maintenance. */
   const copies = async (): Promise<[string, boolean][] | undefined> =>
     (await get("health/service/web"))?.map(({ Node, Checks }: ServiceEntry) => [
@@ -88,13 +88,13 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
     assert.match((await command(line, balanced)).join(), /^1,.*leads to different agents/);
   assert.deepEqual(await copies(), []);
 
-  const old = run();
+  // Its TTL outlasts the death of its server, which then restores the check as passing.
+  const old = run(list, "-interval=12s");
   await succeeds("services wait -id=web-1 -timeout=3m");
   await succeeds("services wait -name=web", balanced);
   await succeeds("services drain -id=web-1 -force -grace=1ms");
   const dead = await home();
   await dead.signal("SIGKILL");
-  const diedAt = Date.now();
   await eventually(old.output, async () => {
     const seen = await copies();
     assert.ok(seen?.length !== 0);
@@ -111,15 +111,14 @@ test("an instance follows a list of servers, and a balancer is refused", { timeo
   assert.equal(await next.code, 7, next.output());
 
   // The dead server brings back its copy, with the maintenance that has ended meanwhile.
-  // Within the TTL, that copy would look like one of a killed `run`, whose maintenance must stay.
-  await eventually("the TTL is over", () => Date.now() > diedAt + 7000);
   dead.start();
   await eventually("the old copy is back", async () => {
     const reply = await fetch(`${dead.base}/v1/agent/service/web-1?token=${ROOT}`).catch(() => null);
     return reply?.ok && (await fetch(`${dead.base}/v1/status/ready`)).ok;
   });
   const last = run();
-  await eventually(last.output, () => last.output().includes("as healthy\n"));
+  await eventually(last.output, () => /as healthy.*\n/.test(last.output()));
+  assert.doesNotMatch(last.output(), /maintenance/);
   await succeeds("services wait -id=web-1 -timeout=3m");
   await eventually("one copy is left", async () => (await copies())?.length === 1);
 
