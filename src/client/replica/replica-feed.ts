@@ -142,7 +142,8 @@ export function openFeed<W>(
     }
     changed();
   };
-  const confirmed = (answer: Vetted<unknown>): void => {
+  /** @param askedAt for a plain read, whose answer may have been made at any time since then */
+  const confirmed = (answer: Vetted<unknown>, askedAt = now()): void => {
     loading.ended();
     ended++;
     endedAt = now();
@@ -155,7 +156,7 @@ export function openFeed<W>(
     if (answer.isBehind) return;
     // A follower's answer is only as recent as its last contact with the leader.
     lagMs = answer.lastContactMs;
-    answeredAt = endedAt - lagMs;
+    answeredAt = askedAt - lagMs;
     isWithheld = !!answer.isWithheld;
     hidden =
       hiding && (isWithheld || answer.filteredByAcls)
@@ -211,6 +212,7 @@ export function openFeed<W>(
     reading.run(async (wasDropped) => {
       if (wasDropped) lagMs = age();
       const turn = ++begun;
+      const askedAt = now();
       try {
         const answer = await loading.limit(readTimer, signal, (inner) =>
           read({ signal: inner, via, lane: "background" }),
@@ -220,7 +222,7 @@ export function openFeed<W>(
         // Another request's storage write may have been dropped along with that request, so write again.
         if (keeping) keptAt = -Infinity;
         keeping = null;
-        confirmed(answer);
+        confirmed(answer, askedAt);
         take(answer.value, true);
         await keeping;
       } catch (failure) {
@@ -354,13 +356,16 @@ export function openFeed<W>(
       const options = { signal, waitUntil };
       // A key that was dropped here may have got a new deadline meanwhile.
       const ageMaxMs = (): number => (waitUntil && !isUrgent && !expiry.hasDropped ? youngMs : freshMs);
-      const mustWait = (): boolean => !signal?.aborted && (!answers.latest || (isOpen() && age() > ageMaxMs()));
       let timeout: unknown;
       usedAt = now();
       dropOverdue();
       if (isOpen()) watch?.use();
       if (!isWatching()) {
         if (!answers.latest) await recall();
+        // A slow read's answer is old when it arrives, but must serve all who have waited for it.
+        const seenAt = answeredAt;
+        const mustWait = (): boolean =>
+          !signal?.aborted && (!answers.latest || (isOpen() && answeredAt === seenAt && age() > ageMaxMs()));
         // During an outage, one request waits for the server and the others take the old value.
         const mustJoin = (): boolean => mustWait() && !(answers.latest && error);
         if (!answers.latest && isAway()) await renew(options, 0);

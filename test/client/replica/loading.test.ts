@@ -172,3 +172,26 @@ test("a transfer that breaks again and again ends the wait", async (t) => {
   }
   assert.equal(outcome(), "Error: connection reset");
 });
+
+test("a refresh's answer is as old as its request, so a slow one is not used for longer", async (t) => {
+  const { client, bodies, pass, trickle } = slowAgent(t);
+  const replica = client.kv.follow("a", text, { background: false });
+  void replica.ready();
+  await trickle(listOf("a", "one"), 3, { ends: true });
+  await pass(2000);
+  const { value, ageMs } = await replica.ready();
+  assert.deepEqual([value, ageMs, bodies.length], ["one", 5000, 1]);
+  await pass(1);
+  const next = outcomeOf(replica.ready());
+  await trickle(listOf("a", "two"), 1, { ends: true });
+  assert.equal(next(), "two");
+});
+
+test("those who wait together share a refresh, also one that takes longer than freshMs", async (t) => {
+  const { client, bodies, trickle } = slowAgent(t);
+  const replica = client.kv.follow("a", text, { background: false, freshMs: 500 });
+  const outcomes = [1, 2, 3].map(() => outcomeOf(replica.ready()));
+  await trickle(listOf("a", "one"), 2, { ends: true });
+  await until(() => bodies.length > 1 || outcomes.every((outcome) => outcome() === "one"));
+  assert.equal(bodies.length, 1);
+});
