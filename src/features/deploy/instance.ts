@@ -127,11 +127,12 @@ export class ProgramInstance {
 
   /** Deregisters it, unless a successor has its ID. In maintenance, it stays for a successor. */
   async leave(signal: AbortSignal): Promise<void> {
-    const { io, agents } = this.#means;
+    const { io, client, agents } = this.#means;
     if (agents.length === 1) return this.#leaveAgents(signal);
     // An agent that has died cannot tell the catalog.
     await limited(io, HEDGE_MS, signal, (inner) => this.#leaveAgents(inner)).catch(() => {});
-    if (this.#home !== undefined) await this.#deregister((await this.#inCatalog(signal)).filter(isDiscovered), signal);
+    if (this.#home === undefined) return;
+    await deregister(client, (await this.#inCatalog(client, signal)).filter(isDiscovered), signal);
   }
 
   /** Leaves it behind as critical, so that people learn of the crash. */
@@ -171,7 +172,7 @@ export class ProgramInstance {
   async #reportTo(home: Home, { status, output }: CheckOutcome, signal: AbortSignal): Promise<void> {
     if (home === this.#home) return void (await home.copy.report(status, output, signal));
     const isMove = this.#home !== undefined;
-    const { maintenance, replaced } = await (isMove ? this.#leftBehind(signal) : this.#succeed(home, signal));
+    const { maintenance, replaced } = await (isMove ? this.#leftBehind(home, signal) : this.#succeed(home, signal));
     if (maintenance !== undefined) {
       await home.copy.report("critical", output, signal);
       await home.client.agent.serviceMaintenance(home.copy.id, true, maintenance, { signal });
@@ -210,11 +211,9 @@ export class ProgramInstance {
     return { maintenance: replaced.map(maintenanceOf).find((reason) => reason !== undefined), replaced };
   }
 
-  /** Its last agent may be dead, so only the catalog knows what was set there. */
-  async #leftBehind(outer: AbortSignal): Promise<Inheritance> {
-    const copies = await limited(this.#means.io, HEDGE_MS, outer, (signal) => this.#inCatalog(signal, "stale")).catch(
-      () => [],
-    );
+  /** Its last agent may be dead, so only the catalog knows what was set there. This needs no leader. */
+  async #leftBehind({ client }: Home, signal: AbortSignal): Promise<Inheritance> {
+    const copies = await this.#inCatalog(client, signal, "stale");
     const latest = copies.toSorted((a, b) => b.Service.CreateIndex! - a.Service.CreateIndex!)[0];
     return { maintenance: latest && maintenanceOf(latest), replaced: [] };
   }
@@ -252,13 +251,12 @@ export class ProgramInstance {
   /** After a move, the catalog would list it at a dead agent until that returns. */
   async #dropOldCopies(status: CheckOutcome["status"], signal: AbortSignal): Promise<void> {
     const own = await this.#atHome(signal);
-    const copies = await this.#inCatalog(signal);
+    const { client } = this.#home!;
+    const copies = await this.#inCatalog(client, signal);
     const present = copies.find(({ Node }) => Node.Node === own?.Checks?.[0]?.Node);
     if (present === undefined || (status === "passing" && !isHealthy(present) && copies.some(isHealthy))) return;
-    await this.#deregister(
-      copies.filter((each) => each !== present),
-      signal,
-    );
+    const old = copies.filter((each) => each !== present);
+    await deregister(client, old, signal);
     this.#hasOldCopies = false;
   }
 
@@ -267,18 +265,22 @@ export class ProgramInstance {
     return local && markOf(local) === this.#mark ? local : undefined;
   }
 
-  async #inCatalog(signal: AbortSignal, consistency: "stale" | "consistent" = "consistent"): Promise<ServiceEntry[]> {
-    const { value } = await this.#means.client.health.service(this.#service.Name, { consistency, signal });
+  async #inCatalog(
+    at: CommandClient,
+    signal: AbortSignal,
+    consistency: "stale" | "consistent" = "consistent",
+  ): Promise<ServiceEntry[]> {
+    const { value } = await at.health.service(this.#service.Name, { consistency, signal });
     return value.filter((entry) => markOf(entry) === this.#mark);
   }
+}
 
-  /** This needs only `service:write`, on any node. */
-  async #deregister(entries: readonly ServiceEntry[], signal: AbortSignal): Promise<void> {
-    for (const { Node, Service } of entries)
-      await this.#means.client.catalog
-        .deregister({ Node: Node.Node, ServiceID: Service.ID }, { signal })
-        .catch((error: unknown) => errorMeans(error, "not-registered") || Promise.reject(error as Error));
-  }
+/** This needs only `service:write`, on any node. */
+async function deregister(at: CommandClient, entries: readonly ServiceEntry[], signal: AbortSignal): Promise<void> {
+  for (const { Node, Service } of entries)
+    await at.catalog
+      .deregister({ Node: Node.Node, ServiceID: Service.ID }, { signal })
+      .catch((error: unknown) => errorMeans(error, "not-registered") || Promise.reject(error as Error));
 }
 
 /** What a new registration takes over from others. */
