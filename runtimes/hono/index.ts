@@ -1,6 +1,7 @@
 // `proconsul/hono`: the client as middleware, a rate limiter and a proxy. It loads neither the agent nor Hono.
 import type { Client } from "../../src/client/app-client.ts";
 
+export { addressKey } from "./address-key.ts";
 export { consul } from "./middleware.ts";
 export { proxy } from "./proxy.ts";
 export type { ProxyOptions } from "./proxy.ts";
