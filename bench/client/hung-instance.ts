@@ -9,7 +9,7 @@ import type { AddressInfo } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
-import type { ServiceRequest } from "../../src/client/discovery/discovery.ts";
+import type { ServiceRequest } from "../../src/client/discovery/standard-fetch.ts";
 import type { createClient } from "../../src/client/index.ts";
 
 const LIMITS: Record<string, () => ServiceRequest> = {

@@ -4,7 +4,7 @@ import { budgetOf } from "./budget/budget.ts";
 import { queueOf } from "./budget/queue.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, countingSuspends, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
-import type { TokenSource, TransportOptions } from "./transport.ts";
+import type { ClientFetch, TokenSource, TransportOptions } from "./transport.ts";
 import { Transport } from "./transport.ts";
 import type { AgentArea } from "./api/agent.ts";
 import { agentArea } from "./api/agent.ts";
@@ -55,6 +55,11 @@ export interface ClientOptions<Token extends TokenSource = string> extends Trans
    * With `Infinity`, no request waits, not even for an agent that is full.
    */
   concurrency?: number | undefined;
+  /**
+   * Carries the calls of `discover` to instances at private IP addresses: a `fetch` function, or a binding such as one
+   * of Workers VPC. Instances at loopback or link-local addresses are then left out. Requests to the agent use `fetch`.
+   */
+  network?: ClientFetch | { fetch: ClientFetch } | undefined;
   /** A second-level cache for the data that `discover` and `kv.follow` hold in memory. */
   storage?: ClientStorage;
   /** Keeps work alive after a response. It must serve all requests, as the one from "cloudflare:workers" does. */
@@ -144,9 +149,12 @@ export function clientWith<D extends Discovery>(
   const clock: Clock = withDefaults(systemClock, options.clock);
   // Tests set their own wall clock to a key's deadline, and expect nothing else to age.
   if (clock.now === systemClock.now) clock.now = countingSuspends(clock);
-  const { waitUntil } = options;
+  const { waitUntil, network } = options;
+  if (network !== undefined && typeof network !== "function" && typeof network?.fetch !== "function")
+    throw new TypeError("network must be a fetch function or a binding, such as env.MACHINES");
   const budget = budgetOf(transport.identity({}).base, options);
   const feeds = sharedFeeds(reader, clock, budget, options);
+  const context = { feedOf: feeds.feedOf, clock, waitUntil, network };
   const registrations = new Map<Registration, string>();
   const leads = new Set<Pick<Registration, "close">>();
   const lock = (key: string, given?: LockOptions): Promise<Lock | null> => {
@@ -164,7 +172,7 @@ export function clientWith<D extends Discovery>(
   };
   const urls = new Set<string>();
   const client: ReturnType<typeof clientWith<D>> = {
-    discover: (name, given) => find(feeds.feedOf, clock, waitUntil, name, given),
+    discover: (name, given) => find(context, name, given),
     lock: lock as Client["lock"],
     async lead(key, work, given = {}) {
       // A signal to shut down may have come while the program was starting.

@@ -181,6 +181,8 @@ export const PAUSE_MS = 50;
 export const DOUBLINGS_MAX = 4;
 /** By default, a call passes over at most this many unreachable instances. */
 export const PASSED_OVER_MAX = 5;
+/** A body of unknown length that has not ended this long after its first piece is streamed. */
+export const READ_AHEAD_MS = 100;
 /** From this status on, those of `GATEWAY_STATUSES` stand for a connection that failed. */
 export const UNREACHABLE_STATUS = 521;
 /** Calls avoid an unreachable instance for this long, plus the time for which it has been unreachable. */

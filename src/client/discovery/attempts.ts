@@ -4,6 +4,7 @@ import { either, TimeoutError, within } from "../clock.ts";
 import type { Instance } from "./instance.ts";
 import type { Failure, Pool, Visit } from "./instance-pool.ts";
 import { placeOf } from "./instance-pool.ts";
+import { reachOf, sendPrivately } from "./private-network.ts";
 import {
   BUDGET_MAX,
   BUDGET_SHARE,
@@ -29,6 +30,12 @@ const NOT_SENT =
   /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect|connect EADDRNOTAVAIL|tcp connect error|typo in the url|blocks port/i;
 /** The errors of workerd and browsers, which do not say whether anything was sent. */
 const MAYBE_SENT = /connection lost|failed to fetch|load failed|NetworkError/i;
+/** The codes of Workers VPC: https://developers.cloudflare.com/workers-vpc/reference/troubleshooting/ */
+const VPC_CODE = /ProxyError: (\w+)/;
+/** Those that, by their descriptions, come before the request. */
+const VPC_NOT_SENT = /^(connection_(refused|timeout)$|destination_ip_|dns_|tls_certificate_error$)/;
+/** Those that say that the instance is gone, but not since when. */
+const VPC_MAYBE_SENT = /^(connection_terminated$|destination_)/;
 
 /** True for the statuses of a gateway that failed, and for every error. */
 export const isGatewayError = (outcome: Outcome): boolean =>
@@ -88,13 +95,16 @@ export async function sendToPool(
     const waitMs = Math.min(attemptMs, end - now());
     const done = pool.loads.begin(instance);
     const reached = pool.begin(instance);
+    const url = instance.url + path;
+    const isPrivate = !!pool.network && reachOf(url) === "private";
     let response: Response | undefined;
     let error: unknown;
     try {
       // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
-      response = await within(sleep, waitMs, signal, (late) =>
-        send(fetch, instance.url + path, { ...init, signal: signal ? either(late, signal) : late }),
-      );
+      response = await within(sleep, waitMs, signal, (late) => {
+        const own = { ...init, signal: signal ? either(late, signal) : late };
+        return isPrivate ? sendPrivately(send, pool.network, url, own) : send(fetch, url, own);
+      });
     } catch (cause) {
       error = cause;
       if (signal?.aborted) {
@@ -104,13 +114,9 @@ export async function sendToPool(
         throw error;
       }
     }
-    // Deno's errors quote the URL, whose words say nothing about the failure.
-    const text = response ? "" : errorText(error).replace(/https?:\S+/g, "");
-    const failure = NOT_SENT.test(text) && !afterWrite.has(error as object) ? "not-sent" : "broken";
+    const [failure, isGone] = response ? ["broken" as const] : failureOf(error, isPrivate);
     // An instance may pass on such a status from its own upstream, so the request may have arrived.
-    const isUnreachable = response
-      ? response.status >= UNREACHABLE_STATUS && isGatewayError(response)
-      : failure === "not-sent" || MAYBE_SENT.test(text);
+    const isUnreachable = response ? response.status >= UNREACHABLE_STATUS && isGatewayError(response) : isGone;
     const isLate = error instanceof TimeoutError;
     done(!!response && response.status < 500);
     if (!isLate) reached(isUnreachable ? failure : null);
@@ -137,6 +143,17 @@ export async function sendToPool(
     response?.body?.cancel().catch(() => {});
     instance = next;
   }
+}
+
+/** Says whether a request that failed with this error may have arrived, and whether its instance is unreachable. */
+function failureOf(error: unknown, isPrivate: boolean): [failure: Failure, isGone: boolean] {
+  // Deno's errors quote the URL, whose words say nothing about the failure.
+  const text = errorText(error).replace(/https?:\S+/g, "");
+  const code = VPC_CODE.exec(text)?.[1];
+  // Any other `fetch` follows redirects by itself, or may be a Worker that passes on the error of its own call.
+  const isUnsent = code ? isPrivate && VPC_NOT_SENT.test(code) : NOT_SENT.test(text);
+  if (isUnsent && !afterWrite.has(error as object)) return ["not-sent", true];
+  return ["broken", code ? VPC_MAYBE_SENT.test(code) : MAYBE_SENT.test(text)];
 }
 
 /** Joins the messages and codes of an error and its causes. */

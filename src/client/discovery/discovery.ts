@@ -3,15 +3,16 @@
 import type { Rules } from "./attempts.ts";
 import { IDEMPOTENT, isGatewayError, sendToPool, visitOf } from "./attempts.ts";
 import type { BalancerOptions } from "./balancer.ts";
-import type { Clock } from "../clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
-import { instanceOf, rooted } from "./instance.ts";
+import { instanceOf } from "./instance.ts";
+import type { DiscoveryContext } from "./instance-pool.ts";
 import { poolOf } from "./instance-pool.ts";
 import { noInstance } from "./no-instance.ts";
 import { CALL_MS } from "../retries-and-timeouts.ts";
-import type { LookupOptions, Replica, ReplicaOptions } from "../replica/replica.ts";
+import type { Replica, ReplicaOptions } from "../replica/replica.ts";
 import type { ReadyOptions } from "../replica/feed.ts";
-import type { FeedOf } from "../replica/registry.ts";
+import type { ServiceRequest } from "./standard-fetch.ts";
+import { standardFetch } from "./standard-fetch.ts";
 import type { ClientFetch, ReadOptions } from "../transport.ts";
 
 /** Options for selecting, caching and calling instances. */
@@ -25,20 +26,11 @@ export interface DiscoverOptions
   tag?: string | readonly string[];
   /** Set to false to include instances with warning or critical checks. */
   passing?: boolean;
-  /** Sends the requests to the instances: a function, or a service binding. Defaults to the global `fetch`. */
+  /**
+   * Sends the requests to the instances, except those that the client's `network` carries: a function, or a service
+   * binding. Defaults to the global `fetch`.
+   */
   fetch?: ClientFetch | { fetch: ClientFetch };
-}
-
-/** The standard `fetch` options, plus retries and a timeout. */
-export interface ServiceRequest extends RequestInit {
-  /** Maximum number of further attempts. Default: 2, or 5 while instances are unreachable. */
-  retries?: number;
-  /** Marks the request as safe to send twice, regardless of its method. Its body must not be a stream. */
-  idempotent?: boolean;
-  /** How long to wait for the response headers. Default: 30 s. */
-  timeoutMs?: number;
-  /** Keeps a refresh of the instances alive after the response. */
-  waitUntil?(promise: Promise<unknown>): void;
 }
 
 /** Finds and calls the instances of one service. Returned by `discover`. */
@@ -51,26 +43,24 @@ export interface Discovery extends Replica<readonly Instance[]> {
   /**
    * Sends the request to one instance. Retries on another if the request cannot have been received, or if it is
    * idempotent and either failed or got a 502, 503 or 504, or Cloudflare's 521, 523, 525 or 526.
+   * It can stand in for the standard `fetch`, also unbound. A URL's scheme, host and port are ignored.
    * @throws NoInstanceError, the error from loading the instances, or the last attempt's error
    */
-  fetch(path: string, request?: ServiceRequest): Promise<Response>;
+  fetch: (input: string | URL | Request, request?: ServiceRequest) => Promise<Response>;
 }
-
-type WaitUntil = LookupOptions["waitUntil"];
 
 /** Implements the client's `discover`. */
 export function discover(
-  feedOf: FeedOf,
-  clock: Clock,
-  clientWaitUntil: WaitUntil,
+  context: DiscoveryContext,
   name: string,
   { fetch, waitUntil, ...options }: DiscoverOptions = {},
 ): Discovery {
-  const pool = poolOf(feedOf, clock, name, options, options.passing ?? true);
+  const { clock } = context;
+  const pool = poolOf(context, name, options, options.passing ?? true);
   const { feed, loads } = pool;
   // Callers with another `fetch` or `waitUntil` get another object, but share what is known about the instances.
   const key = waitUntil ? {} : (fetch ?? feed);
-  const defaultWaitUntil = waitUntil ?? clientWaitUntil;
+  const defaultWaitUntil = waitUntil ?? context.waitUntil;
   return feed.shared(key, (): Discovery => {
     const [replica] = feed.open(instanceOf, pool.decode, [], defaultWaitUntil, key);
     return {
@@ -80,7 +70,8 @@ export function discover(
         return loads.ejected();
       },
       pick: (tried) => loads.pick(replica.lookup().value, tried),
-      async fetch(path, { retries, idempotent, timeoutMs = CALL_MS, waitUntil: later, ...init } = {}) {
+      fetch: standardFetch(clock.sleep, async (path, request = {}) => {
+        const { retries, idempotent, timeoutMs = CALL_MS, waitUntil: later, ...init } = request;
         const { signal, body, method = "GET" } = init;
         const lookup = { signal: signal ?? undefined, waitUntil: later ?? defaultWaitUntil };
         // If no instance is known, wait for the refresh instead of running it in the background.
@@ -100,8 +91,8 @@ export function discover(
           choose: (_, instances, avoided) => loads.pick(instances, avoided) as Instance,
           moveOn: () => pool.renew(lookup).then(() => pool),
         };
-        return sendToPool(fetch, clock, pool, rooted(path), init, rules);
-      },
+        return sendToPool(fetch, clock, pool, path, init, rules);
+      }),
     };
   });
 }

@@ -5,14 +5,23 @@ import { balancer } from "./balancer.ts";
 import type { Clock } from "../clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf } from "./instance.ts";
-import { type Explain, explainer, RIGHTS } from "./no-instance.ts";
+import { type Explain, explainer, FORBIDDEN, RIGHTS } from "./no-instance.ts";
+import { reachOf } from "./private-network.ts";
 import type { LookupOptions, ReplicaOptions } from "../replica/replica.ts";
 import type { ReplicaFeedCore } from "../replica/feed.ts";
 import type { FeedOf } from "../replica/registry.ts";
 import { BUDGET_MAX, DOWN_MAX_MS, DOWN_MS, DOWN_RISKY_MS, FORMER_MS, RENEW_MS } from "../retries-and-timeouts.ts";
-import type { ReadOptions } from "../transport.ts";
+import type { ReadOptions, TransportOptions } from "../transport.ts";
 import { segment } from "../transport.ts";
 import type { ServiceEntry } from "../types.ts";
+
+/** What `discover` gets from its client. */
+export interface DiscoveryContext {
+  readonly feedOf: FeedOf;
+  readonly clock: Clock;
+  readonly waitUntil: LookupOptions["waitUntil"];
+  readonly network: TransportOptions["fetch"];
+}
 
 /** How an attempt failed: before anything was sent, or with any other error. */
 export type Failure = "not-sent" | "broken";
@@ -32,6 +41,8 @@ export const placeOf = ({ key, url }: Instance): string => key + url;
 export interface Pool {
   readonly feed: ReplicaFeedCore<ServiceEntry[]>;
   readonly loads: Balancer;
+  /** Carries the calls to private addresses. With it, the pool leaves out instances at forbidden ones. */
+  readonly network: DiscoveryContext["network"];
   /** How many retries are left. */
   budget: number;
   /** The feed's decoder. */
@@ -53,8 +64,7 @@ type PoolOptions = ReplicaOptions & BalancerOptions & InstanceOptions & ReadOpti
 
 /** Returns the pool of a service. `isCalled` may leave out entries. */
 export function poolOf(
-  feedOf: FeedOf,
-  clock: Clock,
+  context: DiscoveryContext,
   name: string,
   options: PoolOptions & { tag?: string | readonly string[] },
   passing: boolean | undefined,
@@ -62,13 +72,13 @@ export function poolOf(
 ): Pool {
   const path = `health/service/${segment(name)}`;
   const hiding = { message: `ACLs hide instances of ${name}${RIGHTS}` };
-  const feed = feedOf<ServiceEntry[]>(path, { passing, tag: options.tag }, options, undefined, hiding);
-  return feed.shared(poolOf, () => newPool(feed, clock, name, options, isCalled));
+  const feed = context.feedOf<ServiceEntry[]>(path, { passing, tag: options.tag }, options, undefined, hiding);
+  return feed.shared(poolOf, () => newPool(feed, context, name, options, isCalled));
 }
 
 function newPool(
   feed: ReplicaFeedCore<ServiceEntry[]>,
-  clock: Clock,
+  { clock, network }: DiscoveryContext,
   name: string,
   options: PoolOptions,
   isCalled: (entry: ServiceEntry) => boolean,
@@ -82,6 +92,8 @@ function newPool(
   let lostAt = -Infinity;
   /** Made by the first call that finds no instance, and dropped when there is one again. */
   let explain: Explain | undefined;
+  /** The keys of the instances that are left out for their address. */
+  let forbidden = new Set<string>();
 
   const instances = (): readonly Instance[] => (listed.length || now() > formerUntil ? listed : former);
   /** After a pause, a request's first attempt finds out whether the instance is back. */
@@ -100,9 +112,16 @@ function newPool(
   return {
     feed,
     loads: balancer(clock, options),
+    network,
     budget: BUDGET_MAX,
     decode(entries) {
-      const next = entries.filter(isCalled).map((entry) => instanceOf(entry, options));
+      const all = entries.filter(isCalled).map((entry) => instanceOf(entry, options));
+      const leftOut = all.filter(({ url }) => network && reachOf(`${url}/`) === "forbidden");
+      for (const { key } of leftOut)
+        if (!forbidden.has(key))
+          console.warn(`proconsul: ${JSON.stringify(key)} of ${name} is left out${FORBIDDEN[1]}`);
+      forbidden = new Set(leftOut.map(({ key }) => key));
+      const next = all.filter(({ key }) => !forbidden.has(key));
       if (listed.length && !next.length) [former, formerUntil] = [listed, feed.backAt() + FORMER_MS];
       if (next.length) explain = undefined;
       const places = new Set(next.map(placeOf));
@@ -123,6 +142,7 @@ function newPool(
       };
     },
     renew: (given) => feed.renew(given, Math.min(RENEW_MS, now() - lostAt)),
-    explain: (signal) => (explain ??= explainer(feed, clock, name, options))(signal),
+    explain: async (signal) =>
+      forbidden.size ? FORBIDDEN : (explain ??= explainer(feed, clock, name, options))(signal),
   };
 }

@@ -13,8 +13,8 @@ import type { ServiceEntry } from "../types.ts";
 export class NoInstanceError extends Error {
   override readonly name: string = "NoInstanceError";
   /**
-   * `not-registered`, `no-tag`, `filtered`, `no-rights` or `unhealthy`. It is `unknown` if the agent did not tell in
-   * time. Later versions may add others.
+   * `not-registered`, `no-tag`, `filtered`, `no-rights`, `unhealthy` or `forbidden-address`. It is `unknown` if the
+   * agent did not tell in time. Later versions may add others.
    */
   reason: string = "unknown";
 }
@@ -28,6 +28,11 @@ export type Why = readonly [reason: string, text: string];
 const UNKNOWN: Why = ["unknown", ""];
 const NO_RIGHTS: Why = ["no-rights", RIGHTS];
 const NOT_REGISTERED: Why = ["not-registered", ": no such service is registered"];
+/** Why a client with a `network` leaves an instance out. */
+export const FORBIDDEN: Why = [
+  "forbidden-address",
+  ": `network` calls no loopback, link-local or malformed address, so register a private or public one",
+];
 
 /** Returns the error for a service, or for a route's targets. Its reason is that of the first. */
 export function noInstance(names: readonly string[], whys: readonly Why[]): NoInstanceError {

@@ -5,10 +5,9 @@ import { asyncDispose, within } from "../clock.ts";
 import type { DiscoverOptions, Discovery } from "../discovery/discovery.ts";
 import { NoInstanceError } from "../discovery/no-instance.ts";
 import type { Instance } from "../discovery/instance.ts";
-import { rooted } from "../discovery/instance.ts";
-import type { Pool } from "../discovery/instance-pool.ts";
+import type { DiscoveryContext, Pool } from "../discovery/instance-pool.ts";
+import { standardFetch } from "../discovery/standard-fetch.ts";
 import type { Lookup, LookupOptions } from "../replica/replica.ts";
-import type { FeedOf } from "../replica/registry.ts";
 import { segment } from "../transport.ts";
 import { FRESH_MS, TICK_MS } from "../retries-and-timeouts.ts";
 import { send } from "./call.ts";
@@ -34,23 +33,20 @@ export interface RoutedDiscovery extends Discovery {
 const REPLANNED: object = {};
 
 type Instances = Lookup<readonly Instance[]>;
-type WaitUntil = LookupOptions["waitUntil"];
 
 /** Implements the routing client's `discover`. */
 export function discoverRouted(
-  feedOf: FeedOf,
-  clock: Clock,
-  clientWaitUntil: WaitUntil,
+  context: DiscoveryContext,
   name: string,
   { fetch, waitUntil, ...options }: DiscoverOptions = {},
 ): RoutedDiscovery {
-  const feed = feedOf<ChainReply>(CHAINS + segment(name), {}, options);
-  const router = feed.shared(Router, () => new Router(feedOf, clock, feed, name, options));
+  const feed = context.feedOf<ChainReply>(CHAINS + segment(name), {}, options);
+  const router = feed.shared(Router, () => new Router(context, feed, name, options));
   const make = (forget?: () => void): RoutedDiscovery =>
     routedDiscovery(
       router,
-      clock,
-      { fetch, waitUntil: waitUntil ?? clientWaitUntil, freshMs: options.freshMs },
+      context.clock,
+      { fetch, waitUntil: waitUntil ?? context.waitUntil, freshMs: options.freshMs },
       forget,
     );
   // Callers with another `fetch` or `waitUntil` get another object, but share the router.
@@ -129,10 +125,10 @@ function routedDiscovery(
         }
       }
     },
-    async fetch(path, { waitUntil, ...request } = {}) {
+    fetch: standardFetch(clock.sleep, async (path, { waitUntil, ...request } = {}) => {
       const options = settled({ signal: request.signal ?? undefined, waitUntil });
       const headers = new Headers(request.headers);
-      const asked = askedOf(router.name, rooted(path), request.method ?? "GET", headers);
+      const asked = askedOf(router.name, path, request.method ?? "GET", headers);
       const visit = visitOf(request.idempotent ?? IDEMPOTENT.test(asked.method), request.body, request.retries);
       for (;;) {
         const plan = await router.loadPlan(options);
@@ -160,7 +156,7 @@ function routedDiscovery(
           await ahead;
         }
       }
-    },
+    }),
     close,
     [asyncDispose]: close,
   };

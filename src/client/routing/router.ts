@@ -3,11 +3,10 @@
 import type { ChainTarget } from "../../types/discovery-chain.ts";
 import type { Clock } from "../clock.ts";
 import { within } from "../clock.ts";
-import type { Pool, Visit } from "../discovery/instance-pool.ts";
+import type { DiscoveryContext, Pool, Visit } from "../discovery/instance-pool.ts";
 import { noInstance, RIGHTS } from "../discovery/no-instance.ts";
 import type { Lookup, LookupOptions, Replica } from "../replica/replica.ts";
 import type { ChangesOptions, ReplicaFeedCore, ReadyOptions } from "../replica/feed.ts";
-import type { FeedOf } from "../replica/registry.ts";
 import { RENEW_MS } from "../retries-and-timeouts.ts";
 import { type Wakeup, wakeup } from "../wakeup.ts";
 import type { ChainReply } from "./chain-transport.ts";
@@ -43,15 +42,15 @@ export class Router {
   readonly #clock: Clock;
   readonly #aheadAt = new WeakMap<PlannedRoute, number>();
 
-  constructor(feedOf: FeedOf, clock: Clock, feed: ReplicaFeedCore<ChainReply>, name: string, options: SharedOptions) {
+  constructor(context: DiscoveryContext, feed: ReplicaFeedCore<ChainReply>, name: string, options: SharedOptions) {
     this.name = name;
     this.#feed = feed;
-    this.#clock = clock;
+    this.#clock = context.clock;
     const decode = (reply: ChainReply): RoutingPlan => planOf(reply, (message) => this.#warn(message));
     [this.chain, this.peek] = feed.open<RoutingPlan | null>(planOf, decode, null, undefined, Router);
     // Nothing would stop a watch that starts after the end.
     this.#open = (target, isRemote) =>
-      openTarget(feedOf, clock, target, isRemote, this.isClosed ? { ...options, background: false } : options);
+      openTarget(context, target, isRemote, this.isClosed ? { ...options, background: false } : options);
     if (feed.background) void this.#follow(this.chain);
   }
 

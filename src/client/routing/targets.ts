@@ -4,10 +4,9 @@ import type { Clock } from "../clock.ts";
 import type { DiscoverOptions } from "../discovery/discovery.ts";
 import type { Instance } from "../discovery/instance.ts";
 import { instanceOf } from "../discovery/instance.ts";
-import type { Pool } from "../discovery/instance-pool.ts";
+import type { DiscoveryContext, Pool } from "../discovery/instance-pool.ts";
 import { poolOf } from "../discovery/instance-pool.ts";
 import type { Lookup, Replica } from "../replica/replica.ts";
-import type { FeedOf } from "../replica/registry.ts";
 import type { ServiceEntry } from "../types.ts";
 import type { Picker } from "./choice.ts";
 import { picker } from "./choice.ts";
@@ -32,8 +31,7 @@ export const targetKey = ({ Service, Datacenter, Subset }: ChainTarget): string 
 
 /** Opens a target's replica. @param isRemote whether it is outside the chain's datacenter */
 export function openTarget(
-  feedOf: FeedOf,
-  clock: Clock,
+  context: DiscoveryContext,
   { Service, Datacenter, Subset }: ChainTarget,
   isRemote: boolean,
   given: SharedOptions,
@@ -45,7 +43,7 @@ export function openTarget(
     passing: Subset.OnlyPassing || given.passing,
   };
   const { passing } = options;
-  const pool = poolOf(feedOf, clock, Service, options, passing, passing === false ? undefined : takesRequests);
+  const pool = poolOf(context, Service, options, passing, passing === false ? undefined : takesRequests);
   const [replica, peek] = pool.feed.open(instanceOf, pool.decode, [], undefined);
   return { pool, replica, peek };
 }

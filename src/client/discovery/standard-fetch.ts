@@ -1,0 +1,53 @@
+// Lets a service's `fetch` take what the standard one takes: https://fetch.spec.whatwg.org/#dom-request
+import type { Sleep } from "../clock.ts";
+import { within } from "../clock.ts";
+import { CALL_MS } from "../retries-and-timeouts.ts";
+import { withDefaults } from "../with-defaults.ts";
+import { rooted } from "./instance.ts";
+import { keptBody } from "./kept-body.ts";
+
+/** The standard `fetch` options, plus retries and a timeout. */
+export interface ServiceRequest extends RequestInit {
+  /** Maximum number of further attempts. Default: 2, or 5 while instances are unreachable. */
+  retries?: number;
+  /** Marks the request as safe to send twice, regardless of its method. Its body must not be a stream. */
+  idempotent?: boolean;
+  /** How long to wait for the response headers. Default: 30 s. */
+  timeoutMs?: number;
+  /** Keeps a refresh of the instances alive after the response. */
+  waitUntil?(promise: Promise<unknown>): void;
+}
+
+/** Any other string is a path, such as "//x" or "users:search". */
+const ABSOLUTE = /^[a-z][a-z\d+.-]*:\/\//i;
+/** In a request that a server has received, these are about that connection. */
+const RECEIVED = ["host", "content-length", "transfer-encoding", "connection", "keep-alive", "expect"];
+
+/** Returns a `fetch` around `send`, whose path begins with a slash. */
+export function standardFetch(
+  sleep: Sleep,
+  send: (path: string, request?: ServiceRequest) => Promise<Response>,
+): (input: string | URL | Request, request?: ServiceRequest) => Promise<Response> {
+  const sendWhole = async (input: string | URL | Request, given?: ServiceRequest): Promise<Response> => {
+    // Frameworks and test runners have their own classes, so `instanceof` would not do.
+    const request = "url" in Object(input) ? (input as Request) : undefined;
+    const url = request?.url ?? `${input as string}`;
+    if (!URL.canParse(url)) throw new TypeError("a service's fetch() needs a path, a valid URL or a Request");
+    const { pathname, search } = new URL(url);
+    return send(rooted(pathname) + search, request ? await merged(request, given, sleep) : given);
+  };
+  return (input, given) =>
+    typeof input === "string" && !ABSOLUTE.test(input) ? send(rooted(input), given) : sendWhole(input, given);
+}
+
+/** The options that a `Request` stands for, with those that override them. */
+async function merged(request: Request, given: ServiceRequest | undefined, sleep: Sleep): Promise<ServiceRequest> {
+  const { method, signal, redirect, credentials } = request;
+  const headers = new Headers(given?.headers ?? request.headers);
+  if (!given?.headers) for (const name of RECEIVED) headers.delete(name);
+  const init = { ...withDefaults({ method, signal, redirect, credentials }, given), headers };
+  if (/^(GET|HEAD)$/i.test(init.method) || (init.body ?? null) !== null) return init;
+  if (request.bodyUsed) throw new TypeError("the body of this Request has been read: pass a clone(), or a new body");
+  const body = await within(sleep, init.timeoutMs ?? CALL_MS, init.signal, () => keptBody(request, headers, sleep));
+  return { ...init, body };
+}
