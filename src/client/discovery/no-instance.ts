@@ -31,7 +31,7 @@ const NOT_REGISTERED: Why = ["not-registered", ": no such service is registered"
 /** Why a client with a `network` leaves an instance out. */
 export const FORBIDDEN: Why = [
   "forbidden-address",
-  ": `network` calls no loopback, link-local or malformed address, so register a private or public one",
+  ": `network` calls no loopback, link-local, metadata or malformed address, so register a private or public one",
 ];
 
 /** Returns the error for a service, or for a route's targets. Its reason is that of the first. */
