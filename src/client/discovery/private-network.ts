@@ -10,7 +10,7 @@ const PRIVATE =
 /** Loopback, unspecified and link-local addresses. */
 const LOCAL = /^((127|0)\.\d+|169\.254)\.\d+\.\d+$|^\[(::1?]|fe[89ab]\w:)|(^|\.)localhost\.*$/;
 /** The metadata services of Alibaba Cloud, AWS and Google Cloud that have private addresses. */
-const METADATA = /^(100\.100\.100\.200$|\[fd00:ec2::|\[fd20:ce::254])/;
+const METADATA = /^(100\.100\.100\.200$|\[fd00:ec2:|\[fd20:ce::254])/;
 /** An IPv4 address in an IPv6 one, as `[::ffff:7f00:1]`. */
 const MAPPED = /^\[::(?:ffff:)?(\w+):(\w+)]$/;
 

@@ -87,6 +87,20 @@ test("the load balancer forwards the method, headers and body, but not the clien
   assert.equal(it.clock.sleeps.size, 0);
 });
 
+// This file also runs in workerd, a browser and the edge runtime of Next.js, which each have their own `Request`.
+test("a Request's small body is sent to a second instance, and a large one is streamed", async () => {
+  const it = world(named("a", "b"));
+  it.answer = ({ init }) => (it.calls.length === 1 ? refused() : new Response(init.body));
+  for (const body of ["small", "x".repeat(100_000)]) {
+    const response = await it.web.fetch(new Request("http://web/x?y=1", { method: "POST", body }));
+    assert.equal(await response.text(), body);
+  }
+  assert.deepEqual(
+    it.calls.map(({ url, init }) => [init.method, url.slice(-6), init.body instanceof ReadableStream]),
+    [false, false, true].map((isStream) => ["POST", "/x?y=1", isStream]),
+  );
+});
+
 test("load balancer: equal instances get equal shares", async () => {
   const it = world(named("a", "b", "c", "d"));
   it.answer = async () => {
