@@ -79,7 +79,12 @@ for (const [kind, create] of CLIENTS) {
   test(`${kind} client: instances at forbidden addresses are left out, and cost no call its attempt`, async () => {
     await using it = await recorded(create);
     const forbidden: Place[] = [
-      ...["127.0.0.1", "2130706433", "::ffff:169.254.169.254", "localhost.", "10.0.0.1@127.1", "http://0x7f.1/v2"],
+      "127.0.0.1",
+      "2130706433",
+      "::ffff:169.254.169.254",
+      "localhost.",
+      "10.0.0.1@127.1",
+      "http://0x7f.1/v2",
       { Address: "10.0.0.1", Meta: { scheme: "http://169.254.169.254/#" } },
       { Address: "10.0.0.1", Meta: { scheme: "file" } },
       // Its URL has no host, so the path would become one.

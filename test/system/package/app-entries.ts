@@ -13,6 +13,7 @@ import { checkSize } from "../../support/sizes.ts";
 import type { Result } from "../client-runtimes/tests.ts";
 import { RUNTIMES, runtimeCommand, type RuntimeName } from "../conformance/agent-process.ts";
 import { type BuiltPackage, succeed } from "./built-package.ts";
+import { section } from "./console-examples.ts";
 import { HONO } from "./hono-versions.ts";
 
 const tests = fileURLToPath(new URL("../../", import.meta.url));
@@ -206,6 +207,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
       const text = readFileSync(join(tests, `../docs/${page}.md`), "utf8");
       return /```ts\n([^]*?)```/.exec(text)?.[1] ?? "";
     });
+    programs.push(/```ts\n([^]*?)```/.exec(section("docs/hono.md", "Call a service with `hc`"))![1]!);
     const wrong = `app.get("/", (c) => c.json(\n// @ts-expect-error\nc.var.consul.nothing));`;
     writeFileSync(join(dir, "app.ts"), `${programs.join("")}${wrong}`);
     const flags = "--ignoreConfig --noEmit --strict --target es2023 --module esnext --moduleResolution bundler";
