@@ -6,7 +6,7 @@ export { consul } from "./middleware.ts";
 export { proxy } from "./proxy.ts";
 export type { ProxyOptions } from "./proxy.ts";
 export { rateLimit } from "./rate-limit.ts";
-export type { RateLimitOptions } from "./rate-limit.ts";
+export type { RateLimitMiddleware, RateLimitOptions, RequestHitOptions } from "./rate-limit.ts";
 
 declare module "hono" {
   interface ContextVariableMap {

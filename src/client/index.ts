@@ -22,7 +22,7 @@ export type { Leadership, LeadOptions } from "./locks/lead.ts";
 export type { Lock, LockOptions, PatientLockOptions } from "./locks/lock.ts";
 export { acquireLock, LockConflict, lockFlags } from "./locks/lock.ts";
 export type { QueryArea } from "./api/prepared-query.ts";
-export type { RateLimit, RateLimiter, RateLimiterOptions } from "./rate-limiter.ts";
+export type { HitOptions, RateLimit, RateLimiter, RateLimiterOptions } from "./rate-limiter.ts";
 export { createRateLimiter } from "./rate-limiter.ts";
 export type { RegisteredService, RegisterOptions, Registration } from "./registration/registration.ts";
 export type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica/replica.ts";
