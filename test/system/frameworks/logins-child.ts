@@ -1,4 +1,5 @@
-// Better Auth and hono-rate-limiter as in docs/app-storage.md. logins.slow.ts starts this program.
+// Better Auth and hono-rate-limiter as in docs/app-storage.md, and the login of docs/hono.md.
+// logins.slow.ts starts this program.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -11,6 +12,20 @@ const manual = filesUnder("Better Auth", "app-storage");
 const root = await startAgentWithToken();
 writeFiles(project, {
   ...manual,
+  ...filesUnder("The rate limiter", "hono"),
+  "accounts.ts": `import { createClient } from "proconsul/client";
+export const client = createClient({ address: process.env.CONSUL_HTTP_ADDR, token: process.env.CONSUL_HTTP_TOKEN });
+export const isPassword = async (_user: string, password: string) => password === "right";`,
+  "guarded.ts": `import { Hono } from "hono";
+import { languageDetector } from "hono/language";
+import { consul, rateLimit } from "proconsul/hono";
+import { client } from "./accounts.ts";
+import { auth } from "./auth.ts";
+export const app = new Hono()
+  .use(consul(client), languageDetector({ supportedLanguages: ["en", "de"], fallbackLanguage: "en" }))
+  .use((c, next) => (c.header("Cache-Control", "public"), next()))
+  .use(rateLimit({ prefix: "shop/guarded/", limit: 5, windowMs: 600_000, key: () => "a" }))
+  .all("/api/auth/*", (c) => auth.handler(c.req.raw));`,
   "default-auth.ts": manual["auth.ts"].replace(/ *rateLimit:.*\n/, ""),
   "app.ts": `import { memoryAdapter } from "better-auth/adapters/memory";
 export const database = memoryAdapter({ user: [], session: [], account: [], verification: [] });
@@ -154,13 +169,44 @@ async function limiterHolds(): Promise<void> {
   );
 }
 
+async function limiterKeepsTheSession(): Promise<void> {
+  const { app } = await load("guarded.ts");
+  const visitor = { ...newVisitor(), "accept-language": "de" };
+  const opened: Response = await app.request(await newLink(), { headers: visitor });
+  const cookie = opened.headers.getSetCookie().find((each) => each.includes("session_token"));
+  assert.ok(cookie, "the reply has the session's cookie");
+  const session = await app.request(`${ORIGIN}/api/auth/get-session`, { headers: { ...visitor, cookie } });
+  assert.equal((await session.json()).user.email, "ada@example.com");
+  assert.equal(session.headers.get("Cache-Control"), "no-store");
+  assert.match(session.headers.get("RateLimit"), /^"shop\/guarded\/";r=3;/);
+}
+
+async function loginIsLimited(): Promise<void> {
+  const { app } = await load("login.ts");
+  let attempts = 0;
+  const login = (user: string, password = "wrong"): Promise<Response> => {
+    const headers = { "CF-Connecting-IP": `2001:db8::${(attempts += 1)}` };
+    return app.request("/login", { method: "POST", headers, body: JSON.stringify({ user, password }) });
+  };
+  const { headers } = await login("ada");
+  for (const name of ["RateLimit-Policy", "RateLimit"])
+    assert.ok(sectionOf("The rate limiter", "hono").includes(`\n${name}: ${headers.get(name)}\n`), name);
+  assert.equal((await login("ada", "right")).status, 200);
+  const statuses: number[] = [];
+  for (let at = 0; at < 6; at += 1) statuses.push((await login("Ada")).status);
+  assert.deepEqual(statuses, [401, 401, 401, 401, 401, 429]);
+  assert.deepEqual(statusesOf(await fifty(() => login(`user ${attempts}`, "right"))), [12, 38]);
+}
+
 await linksWorkOnce();
 await rateLimitHolds();
 await costsAreAsStated();
 await limiterHolds();
+await limiterKeepsTheSession();
+await loginIsLimited();
 const flags =
   "--noEmit --strict --skipLibCheck --target es2023 --module nodenext --types node --allowImportingTsExtensions";
-assert.deepEqual(await once(run(`node_modules/.bin/tsc ${flags} auth.ts limited.ts types.ts`).child, "exit"), [
+assert.deepEqual(await once(run(`node_modules/.bin/tsc ${flags} auth.ts limited.ts login.ts types.ts`).child, "exit"), [
   0,
   null,
 ]);

@@ -1,6 +1,6 @@
 // Builds a release from its commit, with today's packages. released.ts runs this when a test first needs the build:
 //
-//   node test/system/upgrades/build-release.ts VERSION mjs|worker.json FILE
+//   node test/system/upgrades/build-release.ts VERSION mjs|client.mjs|worker.json FILE
 //
 // It needs the history, so a shallow clone must first run `git fetch --unshallow`.
 import { execFileSync } from "node:child_process";
@@ -22,6 +22,7 @@ export * from "./src/index.ts";
 export { decode, encode } from "./src/codec/value.ts";
 export { StateStore } from "./src/state/store.ts";
 `;
+const CLIENT_ENTRY = 'export * from "./src/client/index.ts";';
 
 const [version, ending, file] = process.argv.slice(2) as [Version, string, string];
 const commit = RELEASES[version];
@@ -30,7 +31,7 @@ try {
   const archive = execFileSync("git", ["archive", commit, ...SOURCES], { cwd: root, maxBuffer: 1 << 30 });
   execFileSync("tar", ["-x", "-C", sources.path], { input: archive });
   symlinkSync(join(root, "node_modules"), join(sources.path, "node_modules"));
-  const content = await (ending === "mjs" ? moduleOf(sources.path) : workerOf(sources.path));
+  const content = await (ending === "worker.json" ? workerOf(sources.path) : moduleOf(sources.path));
   // Other test files may be building the same file.
   const draft = `${file}.${process.pid}`;
   writeFileSync(draft, brotliCompressSync(content, { params: { [constants.BROTLI_PARAM_QUALITY]: 1 } }));
@@ -41,7 +42,7 @@ try {
 
 async function moduleOf(dir: string): Promise<Uint8Array> {
   const { outputFiles } = await build({
-    stdin: { contents: ENTRY, resolveDir: dir },
+    stdin: { contents: ending === "mjs" ? ENTRY : CLIENT_ENTRY, resolveDir: dir },
     write: false,
     bundle: true,
     minify: true,

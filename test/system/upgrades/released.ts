@@ -6,6 +6,7 @@ import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { brotliDecompressSync } from "node:zlib";
 import type { Version } from "../../../scripts/releases.ts";
+import type * as client from "../../../src/client/index.ts";
 import type { decode, encode } from "../../../src/codec/value.ts";
 import type { createAgent, OperationalError } from "../../../src/index.ts";
 import type { StateStore } from "../../../src/state/store.ts";
@@ -26,7 +27,7 @@ export type { Version };
 export const LAST_RELEASE: Version = "5b955595";
 
 /** The path of a release's compressed build. The first call builds it from git, for all test files. */
-export function releasedFile(version: Version, ending: "mjs" | "worker.json"): string {
+export function releasedFile(version: Version, ending: "mjs" | "client.mjs" | "worker.json"): string {
   const file = join(sharedFolder(), `proconsul-${version}.${ending}.br`);
   if (existsSync(file)) return file;
   // Not an import, which would take every test that loads a release as a module out of `npm test`.
@@ -65,4 +66,10 @@ export function loadRelease(version: Version = LAST_RELEASE): Promise<Release> {
 export async function releasedMaker(version: Version = LAST_RELEASE): Promise<typeof createAgent> {
   const release = await loadRelease(version);
   return (options) => release.createAgent({ ...options, config: structuredClone(options.config) });
+}
+
+/** A released version of `proconsul/client`. */
+export function releasedClient(version: Version = LAST_RELEASE): Promise<typeof client> {
+  const code = brotliDecompressSync(readFileSync(releasedFile(version, "client.mjs")));
+  return import(`data:text/javascript;base64,${code.toString("base64")}`);
 }
