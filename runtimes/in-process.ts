@@ -69,7 +69,8 @@ export function inProcess(
       const reply = await Promise.race([running.handle(new WebRequest(request, () => "127.0.0.1")), ended]);
       if (!(reply.body instanceof ReadableStream)) {
         forget();
-        return toResponse(reply);
+        // Hono's server for Node replaces `Response` with a class that does not copy a shared reply's `Headers`.
+        return toResponse({ status: reply.status, headers: reply.headers, body: reply.body });
       }
       // Nobody may ever read this body.
       if (open.has(end)) open.set(end, false);
