@@ -58,7 +58,7 @@ function builds(): Options[] {
   const library: Options = {
     entry: sharingEntries,
     // Hono is a peer of any version, because Bun would give a dependency its own copy, whose types clash with the
-    // app's. So the agent brings the router that it was tested with, and `proconsul/hono` imports only types.
+    // app's. So the agent brings the router that it was tested with, and `proconsul/hono` imports the app's Hono.
     noExternal: [/^hono\/(?:router\/|utils\/mime)/],
     esbuildOptions: (options) => void Object.assign(options, { lineLimit }),
   };

@@ -20,6 +20,8 @@ await build({
   outfile: join("dist", BUNDLE),
   bundle: true,
   packages: "external",
+  // Hono 5 is only an ES module, and a program that uses only the client need not have Hono at all.
+  alias: { "hono/tiny": "./node_modules/hono/dist/preset/tiny.js" },
   format: "cjs",
   target: "node26",
   // Only copies of one build share their connections, so this must name the same commit as the ES modules.

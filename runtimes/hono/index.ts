@@ -1,7 +1,9 @@
-// `proconsul/hono`: the client as middleware, a rate limiter and a proxy. It loads neither the agent nor Hono.
+// `proconsul/hono`: the client as middleware, a rate limiter, a proxy and an agent's API. It never loads the agent.
 import type { Client } from "../../src/client/app-client.ts";
 
 export { addressKey } from "./address-key.ts";
+export { api } from "./api.ts";
+export type { ApiOptions } from "../visitors.ts";
 export { consul } from "./middleware.ts";
 export { proxy } from "./proxy.ts";
 export type { ProxyOptions } from "./proxy.ts";

@@ -7,6 +7,7 @@ import type { ConfigSource } from "../../src/config/merge.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { invalid, OperationalError } from "../../src/types/error.ts";
 import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
+import { type ApiOptions, type ServeVisitor, Visitors } from "../visitors.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { readConfig } from "./config/files.ts";
 import { refuseUnprotected } from "./config/invited-start.ts";
@@ -33,6 +34,11 @@ export interface EmbeddedAgent extends InProcessAgent {
    * with 1 if it could not continue, for example after a disk error.
    */
   readonly closed: Promise<number>;
+  /**
+   * Returns a handler for other people's requests. `api` of `proconsul/hono` calls it for you.
+   * @throws OperationalError unless the ACLs deny by default, or `guardedByApp` is set
+   */
+  serveVisitors(options?: ApiOptions): ServeVisitor;
 }
 
 const QUIET = { log_level: "warn" };
@@ -102,16 +108,22 @@ export async function embed(options: EmbedOptions, runtime: Runtime): Promise<Em
     throw error;
   }
   const { promise: closed, resolve } = Promise.withResolvers<number>();
+  const visitors = new Visitors(running);
   const drain = async (isBusy: () => boolean): Promise<void> => {
+    visitors.stop();
     // As on SIGTERM. A lone server has nothing to leave.
     if (exitCode === null) {
       const leaves = config.leaveOnTerminate && !isAlone && (await running.agent.local.tokens.mayLeave());
       await (leaves ? running.leave() : running.handOver());
     }
-    await instance.drain(isBusy);
+    await instance.drain(() => isBusy() || visitors.isBusy);
   };
-  agent = inProcess(running, () => free().finally(() => resolve(exitCode ?? 0)), undefined, drain);
-  return { ...agent, closed };
+  const stop = (): Promise<void> => {
+    visitors.close();
+    return free().finally(() => resolve(exitCode ?? 0));
+  };
+  agent = inProcess(running, stop, undefined, drain);
+  return { ...agent, closed, serveVisitors: (given) => visitors.admit(given) };
 }
 
 /** Without ports for other agents, these settings would leave the agent waiting for ever. */

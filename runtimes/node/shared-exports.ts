@@ -1,5 +1,6 @@
 // What `proconsul/node`, `proconsul/bun` and `proconsul/deno` all export.
 export type { EmbeddedAgent, EmbedOptions } from "./embed.ts";
+export type { ApiOptions, ServeVisitor, ApiVisit } from "../visitors.ts";
 export { parseAgentFlags } from "../../src/config/agent-flags.ts";
 export type { AgentFlags } from "../../src/config/agent-flags.ts";
 export { openBlobs } from "./storage/blobs.ts";

@@ -21,7 +21,7 @@ const ENTRIES: readonly (readonly [string, string, string])[] = [
   [
     "proconsul/hono",
     "runtimes/hono/index.ts",
-    "Middleware that sets `c.var.consul`, a rate limiter, and a proxy to a service.",
+    "Middleware that sets `c.var.consul`, a rate limiter, a proxy to a service, and an agent's API.",
   ],
   [
     "proconsul/unstorage-driver",

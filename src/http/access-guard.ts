@@ -10,7 +10,7 @@ import type { AgentConfig } from "../config/agent-config.ts";
 import { ERROR_HEADER, OperationalError } from "../types/error.ts";
 import { type IpNetwork, isLoopback, networkContains, parseIp, plainAddress } from "../util/ip-address.ts";
 import { type Reply, textReply } from "./reply.ts";
-import type { HttpRequest } from "./request.ts";
+import { type HttpRequest, UNKNOWN_ADDRESS } from "./request.ts";
 
 /** Names that nobody can register in public DNS. */
 const PRIVATE_NAME = /^[^.]+$|\.(?:local|internal|test|home\.arpa)$/;
@@ -78,10 +78,11 @@ export class Guard {
 
   /** People open an agent on another machine under names that it cannot know, so those pass unless it has a list. */
   #checksName(request: HttpRequest, name: string): boolean {
-    if (this.#hasAllowedHosts || isLoopback(request.remoteAddress)) return true;
+    const from = request.remoteAddress;
+    if (this.#hasAllowedHosts || isLoopback(from) || from === UNKNOWN_ADDRESS) return true;
     // `Sec-Fetch-Site` shows HTTPS, where the certificate has proved the name.
     const isPlain = request.header("sec-fetch-site") === null && isDirect(request);
-    return isPlain && !PRIVATE_NAME.test(name) && this.#isPublished(request.remoteAddress);
+    return isPlain && !PRIVATE_NAME.test(name) && this.#isPublished(from);
   }
 
   /** Compares the decoded path, as Consul does, because any character may be percent-encoded. */

@@ -1,6 +1,9 @@
 // The API's view of an HTTP request: the raw target, headers by name, and a size-limited body. The Node runtime builds
 // it directly, avoiding the cost of a web `Request`. `web-request.ts` builds it from a `Request`.
 
+/** The address of a client on the network whose own address is not known. No rule trusts it. */
+export const UNKNOWN_ADDRESS = "unknown";
+
 export interface HttpRequest {
   readonly method: string;
   /**
@@ -8,7 +11,7 @@ export interface HttpRequest {
    * Non-ASCII characters are either percent-encoded or decoded text, never one character per byte.
    */
   readonly target: string;
-  /** The client's address without port; "" when the runtime cannot tell. */
+  /** The client's address without port, or `UNKNOWN_ADDRESS`. It is "" where there are no addresses. */
   readonly remoteAddress: string;
   /** The value of a header, by lower-case name; null when absent. */
   header(name: string): string | null;

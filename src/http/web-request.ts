@@ -12,12 +12,15 @@ export class WebRequest implements HttpRequest {
   readonly #address: () => string;
   #remoteAddress: string | undefined;
 
-  /** @param address returns the client's address. It is called only when needed, and once. */
-  constructor(request: Request, address: () => string = () => "") {
+  /**
+   * @param address returns the client's address. It is called only when needed, and once.
+   * @param prefix the start of the URL's path, which is not part of the target
+   */
+  constructor(request: Request, address: () => string = () => "", prefix: string = "") {
     this.#request = request;
     this.method = request.method;
     this.#address = address;
-    this.target = targetOf(request.url);
+    this.target = targetOf(request.url).slice(prefix.length);
   }
 
   get remoteAddress(): string {
@@ -32,11 +35,15 @@ export class WebRequest implements HttpRequest {
     // The runtime enforces the declared length, and reading a whole body is much faster than streaming it. On Bun,
     // even a look at `request.body` builds the stream.
     if (!(this.#declaredBytes(limitBytes) >= 0)) return gathered(this.chunks(limitBytes));
+    let bytes: Uint8Array;
     try {
-      return new Uint8Array(await this.#request.arrayBuffer());
+      bytes = new Uint8Array(await this.#request.arrayBuffer());
     } catch (error) {
       throw endedEarly(error);
     }
+    // An app's middleware may have replaced the body, and kept the header.
+    if (bytes.length > limitBytes) throw tooLarge(bytes.length, limitBytes);
+    return bytes;
   }
 
   async *chunks(limitBytes: number): AsyncGenerator<Uint8Array> {

@@ -15,6 +15,7 @@ import { RUNTIMES, runtimeCommand, type RuntimeName } from "../conformance/agent
 import { type BuiltPackage, succeed } from "./built-package.ts";
 import { section } from "./console-examples.ts";
 import { HONO } from "./hono-versions.ts";
+import { MOUNTED_API } from "./mounted-api.ts";
 
 const tests = fileURLToPath(new URL("../../", import.meta.url));
 const ENTRIES: Record<string, string> = {
@@ -161,13 +162,14 @@ export function appEntryTests(built: () => BuiltPackage): void {
     }
   });
 
-  test("the proconsul/hono export loads only the client, and stays within its size limit", async (t) => {
+  test("the proconsul/hono export loads only the client and Hono, and stays within its size limit", async (t) => {
     const { outputFiles, metafile } = await build({
       stdin: { contents: `export * from "proconsul/hono";`, resolveDir: built().dir },
       bundle: true,
       format: "esm",
       write: false,
       metafile: true,
+      external: ["hono"],
     });
     assert.deepEqual(
       Object.keys(metafile.inputs).filter((path) => !/<stdin>|proconsul\/dist\//.test(path)),
@@ -225,6 +227,11 @@ export function appEntryTests(built: () => BuiltPackage): void {
     const source = await program(`${GATEWAY} export default gateway();`);
     const worker = await startWorker(source, built().dir, { CONSUL_HTTP_ADDR: address });
     return { port: Number((await worker.unsafeGetDirectURL()).port), close: () => worker.dispose() };
+  });
+
+  test("package: an agent's API is mounted in an app behind Hono's server for Node", async () => {
+    writeFileSync(join(await project(), "mounted.mjs"), MOUNTED_API);
+    await succeed([...runtimeCommand("node"), "mounted.mjs"], await project());
   });
 
   test(
