@@ -6,7 +6,7 @@
 import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { build, type BuildOptions } from "esbuild";
+import { build, type BuildOptions, type Plugin } from "esbuild";
 import { buildCommit } from "./build-commit.ts";
 import { loadedAfter } from "./loaded-after.ts";
 import { buildPage } from "./page.ts";
@@ -43,10 +43,24 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
   await build({ ...OPTIONS, entryPoints: { index: main }, outdir, sourcemap: "linked" });
 }
 
+/** Bundlers cannot drop Hono's unused classes from a file, but they leave out a whole file that nothing uses. */
+const mountableApart: Plugin = {
+  name: "mountable-apart",
+  setup: (plugin) =>
+    plugin.onResolve({ filter: /\/mountable\.ts$/ }, () => ({ path: "./cloudflare-hono.js", external: true })),
+};
+
 /** Projects from `new worker` name the folder of the chunks in their Wrangler settings, so it must not move. */
 async function buildForPackage(): Promise<void> {
   const entryPoints = { cloudflare: "runtimes/cloudflare/library.ts" };
-  await build({ ...OPTIONS, entryPoints, outdir: "dist", chunkNames: "cloudflare/[name]-[hash]" });
+  const plugins = [mountableApart, ...(OPTIONS.plugins ?? [])];
+  await build({ ...OPTIONS, plugins, entryPoints, outdir: "dist", chunkNames: "cloudflare/[name]-[hash]" });
+  await build({
+    ...OPTIONS,
+    plugins: [],
+    entryPoints: { "cloudflare-hono": "runtimes/hono/mountable.ts" },
+    outdir: "dist",
+  });
 }
 
 async function buildForClone(): Promise<void> {

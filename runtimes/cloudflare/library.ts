@@ -1,15 +1,55 @@
-// `proconsul/cloudflare`: the whole Worker, and two ways to put its datacenter inside another app.
-import type { Bindings } from "./worker-variables.ts";
+// `proconsul/cloudflare`: the whole Worker, and the ways to put its datacenter inside another app.
+import type { Hono } from "hono";
+import type { ANONYMOUS_SECRET_ID } from "../../src/acl/builtin.ts";
+import type { UNKNOWN_ADDRESS } from "../../src/http/request.ts";
+import { mountable } from "../hono/mountable.ts";
+import type { ApiOptions } from "../visitors.ts";
+import { type Bindings, environmentOf } from "./worker-variables.ts";
 import { DNS_PATH } from "./object-protocol.ts";
+import { aclTokenOf, plainHttpRefusal } from "./worker/secret-guard.ts";
 import { answer } from "./worker/worker.ts";
+import { workerConfig } from "./worker/worker-config.ts";
 
 export { CheckerObject, DatacenterObject, default, ReplicaObject, WitnessObject } from "./index.ts";
 export type { Bindings, Environment } from "./worker-variables.ts";
+export type { ApiOptions } from "../visitors.ts";
+
+// Importing the values would add two modules to every cold start.
+const ANONYMOUS: typeof ANONYMOUS_SECRET_ID = "anonymous";
+const UNKNOWN: typeof UNKNOWN_ADDRESS = "unknown";
+const OPEN =
+  'api: every visitor could read and change everything. Remove "allow" from acl.default_policy and acl.down_policy. ' +
+  "If the app's own middleware keeps strangers out, pass { guardedByApp: true }";
+
+/**
+ * Returns the API and the web UI as a Hono app. Visitors need the Worker's secret or, with ACLs, their own tokens.
+ * Requests throw if ACLs are on and allow by default, unless `guardedByApp` is set.
+ *
+ *     app.route("/consul", api());
+ */
+export function api({ guardedByApp }: ApiOptions = {}): Hono {
+  const app = mountable(async (c, given, prefix) => {
+    const url = new URL(given.url);
+    // Its refusal would take the anonymous token for a secret that has leaked.
+    if (plainHttpRefusal(given, url) !== null) return serveDatacenter(given, c.env, prefix);
+    const { hasAcls, isOpen } = await workerConfig(environmentOf(c.env ?? {}));
+    if (isOpen && guardedByApp !== true) throw new Error(OPEN);
+    const request = new Request(given);
+    // Without these, the object would take its default token and 127.0.0.1.
+    if (hasAcls && aclTokenOf(given, url) === "") request.headers.set("x-consul-token", ANONYMOUS);
+    if (!given.headers.has("cf-connecting-ip")) request.headers.set("cf-connecting-ip", UNKNOWN);
+    return serveDatacenter(request, c.env, prefix);
+  });
+  // The package has its own copy of Hono here, whose handler of errors would replace the app's.
+  return app.onError((error) => {
+    throw error;
+  });
+}
 
 /**
  * Serves the API and the web UI below `path`, with the same access control as the whole Worker.
  *
- *     app.all("/consul/*", (c) => serveDatacenter(c.req.raw, c.env, "/consul"));
+ *     if (url.pathname.startsWith("/consul/")) return serveDatacenter(request, env, "/consul");
  *
  * @throws TypeError if the request is not below `path`
  */

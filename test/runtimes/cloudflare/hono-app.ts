@@ -1,7 +1,7 @@
 // Somebody's Hono app with a datacenter inside: mounted under a path, and reached from the app's own code.
 import { Hono } from "hono";
 import { secureHeaders } from "hono/secure-headers";
-import { type Bindings, datacenterFetch, serveDatacenter } from "../../../runtimes/cloudflare/library.ts";
+import { api, type Bindings, datacenterFetch, serveDatacenter } from "../../../runtimes/cloudflare/library.ts";
 import { consul } from "../../../runtimes/hono/index.ts";
 import { createClient, text } from "../../../src/client/index.ts";
 
@@ -11,7 +11,16 @@ const app = new Hono<{ Bindings: Bindings }>();
 app.onError((error, c) => c.text(error.message, 500));
 // It changes the headers of every reply.
 app.use(secureHeaders());
-app.all("/ops/consul/*", (c) => serveDatacenter(c.req.raw, c.env, "/ops/consul/"));
+app.route("/ops/consul", api());
+app.all("/plain/*", (c) => serveDatacenter(c.req.raw, c.env, "/plain/"));
+// Its middleware reads the body, and hides the visitor's address as a service binding does.
+app.use("/teams/*", async (c, next) => {
+  c.req.raw = new Request(c.req.raw);
+  c.req.raw.headers.delete("cf-connecting-ip");
+  await c.req.text();
+  await next();
+});
+app.basePath("/teams/:team").route("/consul", api({ guardedByApp: true }));
 app.all("/misplaced/*", (c) => serveDatacenter(c.req.raw, c.env, "/mis"));
 app.post("/own/:key", async (c) => {
   const { kv } = createClient({ fetch: datacenterFetch(c.env), token: c.req.query("as") });

@@ -78,6 +78,12 @@ describe("in an app without a secret", () => {
     assert.deepEqual([put.url, await put.text()], [`${app().base}${BASE}/v1/kv/joined/key?flags=1`, "true"]);
   });
 
+  test("a datacenter is served below a parameter, after middleware has read the body, and without Hono's help", async () => {
+    const put = await app().put("/teams/a%20b/consul/v1/kv//read", "twice");
+    assert.deepEqual([put.url, await put.text()], [`${app().base}/teams/a%20b/consul/v1/kv/read`, "true"]);
+    assert.equal(await app().text("/plain/v1/kv//read?raw"), "twice");
+  });
+
   test("Worker: the web page and its files are served under the mount path", async () => {
     for (const path of ["", "/", "/ui"]) assert.equal((await app().fetch(BASE + path)).url, `${app().base}${BASE}/ui/`);
     const page = await app().fetch(`${BASE}/ui/dc1/kv/a`);
@@ -154,5 +160,36 @@ describe("in an app with ACLs", () => {
     assert.match(await app().text("/own/key", { method: "POST" }), /403 \(Permission denied/);
     assert.equal(await app().text(`/own/key?as=${SECRET}`, { method: "POST" }), "from the app");
     assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);
+  });
+});
+
+describe("in an app whose datacenter has a default token", () => {
+  const app = appWith({
+    PROCONSUL_TOKEN: SECRET,
+    PROCONSUL_CONFIG: `acl { enabled = true, tokens { default = "${SECRET}" } }`,
+  });
+
+  test("a visitor does not get the default token, which the app's own code has", async () => {
+    assert.equal(await app().text("/own/key", { method: "POST" }), "from the app");
+    assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);
+    assert.equal(await app().text(`${BASE}/v1/kv/key?raw&token=${SECRET}`), "from the app");
+  });
+});
+
+describe("in an app whose ACLs allow by default", () => {
+  const app = appWith({
+    PROCONSUL_TOKEN: SECRET,
+    PROCONSUL_CONFIG: `acl { enabled = true, default_policy = "allow" }
+      http_config { allow_write_http_from = ["127.0.0.0/8"] }`,
+  });
+
+  test("the API is served only where the app guards it, and the app hears why", async () => {
+    assert.match(await app().text(`${BASE}/v1/kv/key`), /guardedByApp/);
+    assert.equal((await app().fetch("/teams/a/consul/v1/kv/key")).status, 404);
+  });
+
+  test("a visitor without an address does not count as loopback", async () => {
+    assert.equal(await (await app().put("/plain/v1/kv/key", "1")).text(), "true");
+    assert.equal(await (await app().put("/teams/a/consul/v1/kv/key", "1")).text(), "Access is restricted");
   });
 });

@@ -70,7 +70,7 @@ export function honoVersionTests(built: () => BuiltPackage): void {
           await succeed([...TSC.split(" "), ...more, "app.ts"], project);
         });
 
-  test("package: without Hono, the command and the library's agent work", async (t) => {
+  test("package: without Hono, the command, the library's agent, the Worker and the CommonJS client work", async (t) => {
     const project = emptyProject(built());
     await succeed([...INSTALL.npm, "--legacy-peer-deps", built().archive], project);
     assert.ok(!existsSync(join(project, "node_modules/hono")));
@@ -83,5 +83,13 @@ export function honoVersionTests(built: () => BuiltPackage): void {
       console.log(await client.kv.put("a", "b"));
       process.exit();`;
     assert.equal(await succeed(["node", "--input-type=module", "-e", program], project), "true\n");
+    const worker = `export { DatacenterObject, default, serveDatacenter } from "proconsul/cloudflare";`;
+    writeFileSync(join(project, "worker.ts"), worker);
+    await succeed([...TSC.split(" "), "worker.ts"], project);
+    await succeed(
+      ["esbuild", "--bundle", "--external:cloudflare:*", "--outfile=worker.js", "--format=esm", "worker.ts"],
+      project,
+    );
+    await succeed(["node", "node_modules/proconsul/dist/client.cjs"], project);
   });
 }
