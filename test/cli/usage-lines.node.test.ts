@@ -92,7 +92,9 @@ test("every example in the help is accepted", async () => {
 });
 
 test("every command line in the manual is accepted", async () => {
-  const texts = [...pages, "examples/shop/README.md"].map((page) => [page, read(page)] as const);
+  const texts = [...pages, "examples/shop/README.md", "examples/private-network/README.md"].map(
+    (page) => [page, read(page)] as const,
+  );
   assert.ok(texts.flatMap(([, text]) => captures(text, LINE)).length > 300);
   assert.deepEqual(await complaintsAbout(texts), []);
   const wrong = "`proconsul kv get a b` `proconsul members -nothing` `proconsul agent -dev extra` `proconsul kv take`";
