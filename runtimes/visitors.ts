@@ -3,7 +3,7 @@
 import { ANONYMOUS_SECRET_ID } from "../src/acl/builtin.ts";
 import type { Agent } from "../src/agent/agent.ts";
 import { errorReply } from "../src/http/error-replies.ts";
-import { isEndless, type Reply, stopTextOf, textReply, toResponse } from "../src/http/reply.ts";
+import { isEndless, type Reply, stopTextOf, textReply } from "../src/http/reply.ts";
 import { type HttpRequest, UNKNOWN_ADDRESS } from "../src/http/request.ts";
 import { tokenOf } from "../src/http/request-token.ts";
 import { WebRequest } from "../src/http/web-request.ts";
@@ -163,13 +163,14 @@ export class Visitors {
 
 const stopping = (): Reply => errorReply(STOPPING, () => {});
 
-function responseOf({ status, headers, body }: Reply, prefix: string): Response {
-  const at = status >= 300 && status < 400 ? headers.indexOf("Location") + 1 : 0;
-  const location = at > 0 ? (headers[at] as string) : "";
-  // This is a new reply, so its `Headers` are its own. The app may add a visitor's cookie to them.
-  return toResponse({
-    status,
-    headers: location.startsWith("/") ? headers.with(at, prefix + location) : headers,
-    body,
-  });
+/** Each response has its own headers, because the app may add a visitor's cookie. A record is their fastest form. */
+function responseOf({ status, headers: flat, body }: Reply, prefix: string): Response {
+  const headers: Record<string, string> = {};
+  for (let at = 0; at < flat.length; at += 2) {
+    const name = flat[at] as string;
+    const value = flat[at + 1] as string;
+    headers[name] = Object.hasOwn(headers, name) ? `${headers[name]}, ${value}` : value;
+  }
+  if (headers.Location?.startsWith("/")) headers.Location = prefix + headers.Location;
+  return new Response(body, { status, headers });
 }

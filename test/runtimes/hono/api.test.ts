@@ -121,7 +121,7 @@ test("redirects and the web UI keep the prefix, whatever it consists of", async 
 });
 
 test("middleware may read the body first, and add headers that only its own visitor gets", async () => {
-  await using agent = await start();
+  await using agent = await start({ http_config: { response_headers: { Vary: "Cookie" } } });
   const app = new Hono()
     .onError((error, c) => c.text(error.message, 500))
     .use(async (c, next) => {
@@ -141,6 +141,7 @@ test("middleware may read the body first, and add headers that only its own visi
       put(body, { "x-read": how, "content-type": type[how as "json"] ?? "text/plain" }),
     );
     assert.deepEqual([await response.text(), response.headers.getSetCookie()], ["true", [`read=${how}`]]);
+    assert.equal(response.headers.get("vary"), "Accept-Encoding, Cookie");
     assert.equal(await said(fetch(`${url}?raw`)), `200 ${body}`);
   }
   for (const how of ["raw", "text"]) {
