@@ -19,9 +19,9 @@ export interface Row {
 }
 
 const TARGET = "http://localhost/consul/v1/kv/flag?raw";
-const SLICE_US = 30_000;
-const WARM_UP_ROUNDS = 15;
-const ROUNDS = 31;
+const SLICE_US = 40_000;
+const WARM_UP_ROUNDS = 30;
+const ROUNDS = 21;
 
 /**
  * Builds the apps. All of them get the same request, and all but the one that refuses give the same reply.
@@ -30,7 +30,7 @@ const ROUNDS = 31;
  */
 export async function loadOf(client: Client, mounted: Hono, byHand: Hono, env: object): Promise<Load> {
   await client.kv.put("flag", "on");
-  await client.registerUrl("web", "https://web.invalid", { Check: { Status: "passing" } });
+  await client.agent.registerService({ Name: "web", Address: "web.invalid", Port: 443 });
   const limited = (limit: number): Hono =>
     new Hono()
       .use(consul(client), rateLimit({ prefix: `limits/${limit}/`, limit, windowMs: 3_600_000, key: () => "one" }))
