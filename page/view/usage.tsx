@@ -50,7 +50,7 @@ export function Usage() {
 }
 
 function Counts({ of }: { of: QuotaReport }) {
-  const { today, byMidnight, month, storedBytes, dollars, isPaid } = forecast(of);
+  const { today, byMidnight, present, month, storedBytes, dollars, isPaid } = forecast(of);
   const findings = quotaFindings(of);
   const share = (used: Used, quota: Quota) => (
     <>
@@ -79,6 +79,7 @@ function Counts({ of }: { of: QuotaReport }) {
           { title: "Quota", cell: titleOf },
           { title: "So far", class: "end", cell: (quota) => share(today, quota) },
           { title: "By 00:00 UTC", class: "end", cell: (quota) => share(byMidnight, quota) },
+          { title: "A day at this pace", class: "end", cell: (quota) => present && share(present, quota) },
           { title: "Daily cap", class: "end wide dim", cell: (quota) => amount(FREE_CAPS, quota) },
         ]}
       />

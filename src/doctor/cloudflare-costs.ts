@@ -1,7 +1,7 @@
 // Cloudflare's caps and list prices for Durable Objects, as of November 2026, and the forecasts made from them. It is
 // pure, and `doctor`, the page and the benchmarks share it.
 // https://developers.cloudflare.com/durable-objects/platform/pricing/
-import type { QuotaReport, Used } from "../types/usage.ts";
+import type { QuotaReport, SpanUsed, Used } from "../types/usage.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -75,6 +75,10 @@ export interface UsageForecast {
   readonly storedBytes: number;
   /** At the pace of yesterday and today. */
   readonly byMidnight: Used;
+  /** A day at the pace between the last two readings. Null if there is only one. */
+  readonly present: Used | null;
+  /** A day at the slowest pace of the last minutes, which a short job does not raise. Null if they are too few. */
+  readonly steady: Used | null;
   /** Thirty days at the pace of the last week. */
   readonly month: Used;
   readonly dollars: number;
@@ -87,8 +91,14 @@ const PACE_MS_MIN = 6 * HOUR_MS;
 /** The counts are estimates, and Cloudflare enforces a cap a little late. */
 const PAID_SHARE = 1.2;
 
+/** A pace is steady once it has lasted for this many spans. */
+export const STEADY_SPANS = 5;
+
+const slowestDay = (spans: readonly SpanUsed[]): Used =>
+  eachQuota((quota) => Math.min(...spans.map((span) => (span[quota] * DAY_MS) / span.TookMs)));
+
 /** Makes a forecast from an object's counts. */
-export function forecast({ Days, TimeMs, SinceMs, WritesRefused }: QuotaReport): UsageForecast {
+export function forecast({ Days, TimeMs, SinceMs, WritesRefused, Recent = [] }: QuotaReport): UsageForecast {
   const midnightMs = TimeMs - (TimeMs % DAY_MS);
   const atPace = (daysBack: number, forMs: number): Used => {
     const fromMs = midnightMs - daysBack * DAY_MS;
@@ -105,6 +115,8 @@ export function forecast({ Days, TimeMs, SinceMs, WritesRefused }: QuotaReport):
     today,
     storedBytes,
     byMidnight: eachQuota((quota) => today[quota] + rest[quota]),
+    present: Recent.length > 0 ? slowestDay(Recent.slice(-1)) : null,
+    steady: Recent.length >= STEADY_SPANS ? slowestDay(Recent) : null,
     month,
     dollars: billOf(month, storedBytes),
     isPaid: !WritesRefused && (Days.some(isBeyond) || storedBytes > PAID_SHARE * FREE_STORED_BYTES),

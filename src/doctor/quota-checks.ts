@@ -8,7 +8,8 @@ import type { Finding, CheckVerdict } from "./finding.ts";
 const WARNING_SHARE = 0.8;
 /** The time awake is missing, because one object cannot reach that cap. */
 const LESS = {
-  Requests: "let clients watch instead of polling, and run checks less often",
+  Requests:
+    'let clients watch instead of polling, run checks less often, give "run" a client agent, and drop takeoverMs',
   RowsWritten: "write less often, lengthen TTLs, and run checks less often",
   RowsRead: "read smaller prefixes, and let clients watch instead of listing",
 };
@@ -35,16 +36,22 @@ export function quotaFindings(usage: QuotaReport): Finding[] {
         Commands: [],
       },
     ];
-  const { today, byMidnight, storedBytes, isPaid } = forecast(usage);
+  const { today, byMidnight, steady, storedBytes, isPaid } = forecast(usage);
   if (isPaid) return [];
-  const findings = (Object.keys(LESS) as (keyof typeof LESS)[])
-    .filter((quota) => byMidnight[quota] >= WARNING_SHARE * FREE_CAPS[quota])
-    .map((quota) =>
-      warning(
-        `The datacenter has used ${percentOf(today, quota)} of the free plan's daily ${QUOTA_NAMES[quota]}, and is heading for ${percentOf(byMidnight, quota)} by 00:00 UTC. At the cap, ${quota === "RowsWritten" ? "writes are refused, and reads may fail" : "it stops answering"}.`,
-        LESS[quota],
-      ),
+  const findings = (Object.keys(LESS) as (keyof typeof LESS)[]).flatMap((quota) => {
+    const isNear = (used: Used | null): used is Used =>
+      used !== null && used[quota] >= WARNING_SHARE * FREE_CAPS[quota];
+    const heading = [
+      isNear(byMidnight) && `is heading for ${percentOf(byMidnight, quota)} by 00:00 UTC`,
+      isNear(steady) && `would use ${percentOf(steady, quota)} in a day at the pace of the last minutes`,
+    ].filter(Boolean);
+    if (heading.length === 0) return [];
+    const atCap = quota === "RowsWritten" ? "writes are refused, and reads may fail" : "it stops answering";
+    return warning(
+      `The datacenter has used ${percentOf(today, quota)} of the free plan's daily ${QUOTA_NAMES[quota]}, and ${heading.join(", and ")}. At the cap, ${atCap}.`,
+      LESS[quota],
     );
+  });
   if (storedBytes < WARNING_SHARE * FREE_STORED_BYTES) return findings;
   const stored = `The datacenter stores ${(storedBytes / 1e9).toFixed(1)} GB of the free plan's ${FREE_STORED_BYTES / 1e9} GB.`;
   return [...findings, warning(stored, "delete keys")];
@@ -56,13 +63,16 @@ export const quotas = ({ usage }: Facts): CheckVerdict | null =>
 
 /** Today's use and the month's bill, in words. */
 export function usageSummary(usage: QuotaReport): string {
-  const { today, byMidnight, dollars } = forecast(usage);
+  const { today, byMidnight, present, dollars } = forecast(usage);
   const each = QUOTAS.map(
     (quota) => `${QUOTA_NAMES[quota]} ${percentOf(today, quota)} (${percentOf(byMidnight, quota)})`,
   );
+  const pace = present && QUOTAS.map((quota) => `${QUOTA_NAMES[quota]} ${percentOf(present, quota)}`);
   return (
-    `Today's use of the free plan's caps (and by 00:00 UTC, at this pace): ${each.join(", ")}. ` +
-    `On the paid plan, a month costs about $${dollars.toFixed(2)}. This counts only the datacenter's object, not the whole account.` +
+    `Today's use of the free plan's caps (and by 00:00 UTC, at the average pace): ${each.join(", ")}. ` +
+    (pace ? `A whole day at the present pace: ${pace.join(", ")}. ` : "") +
+    (usage.Recent?.length === 0 ? "The present pace is not known yet, so ask again in a minute. " : "") +
+    `On the paid plan, a month at last week's pace costs about $${dollars.toFixed(2)}. This counts only the datacenter's object, not the whole account.` +
     (usage.Replicas ? " Replicas need the paid plan: each one in use takes 85% of the free plan's duration." : "")
   );
 }

@@ -18,6 +18,12 @@ export interface DayUsed extends Used {
   StoredBytes: number;
 }
 
+/** What was used between two readings of the counts. */
+export interface SpanUsed extends Used {
+  /** The time between them: a minute, or longer if the object was idle. */
+  TookMs: number;
+}
+
 /** The reply of GET /v1/operator/quotas, which Consul does not have. */
 export interface QuotaReport {
   /** Says in words what the counts cover. */
@@ -32,4 +38,6 @@ export interface QuotaReport {
   Replicas?: number;
   /** About a month, oldest first. The last is today. A day without use is left out. */
   Days: DayUsed[];
+  /** The last few spans, oldest first. They are not stored, so there is none in the first minute after a restart. */
+  Recent?: SpanUsed[];
 }

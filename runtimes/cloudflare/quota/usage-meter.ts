@@ -2,8 +2,8 @@
 // they stay in the isolate, which usually outlives the object's sleep, and are saved in steps of a small share of the
 // free caps. The isolate may end at any time, without notice. To make up for that, a step is saved in full at a random
 // point on the way through it: what is saved too early equals, on average, what is lost (systematic sampling).
-import { eachQuota, FREE_CAPS, QUOTAS } from "../../../src/doctor/cloudflare-costs.ts";
-import type { DayUsed, QuotaReport, Used } from "../../../src/types/usage.ts";
+import { eachQuota, FREE_CAPS, QUOTAS, STEADY_SPANS } from "../../../src/doctor/cloudflare-costs.ts";
+import type { DayUsed, QuotaReport, SpanUsed, Used } from "../../../src/types/usage.ts";
 import type { SqlStorage } from "../object-state.ts";
 import { readMeta, writeMeta } from "../storage/schema.ts";
 import { unlessOverQuota } from "./quota-error.ts";
@@ -14,6 +14,7 @@ const DAYS_MAX = 35;
 const STEP_SHARE = 1 / 400;
 /** On a busy day, a step is this part of the day's use instead. So a day saves a few hundred times, at any size. */
 const STEPS_A_DAY = 100;
+const SPAN_MS = 60_000;
 const COVERS =
   "Only this datacenter's Durable Object, as estimated by itself. Cloudflare's caps and bill cover the whole account: " +
   "also the Worker's own requests, checkers, replicas, other datacenters and other projects.";
@@ -44,6 +45,9 @@ export class UsageMeter {
   /** This isolate's use on that day, and how much of it the saved counts include. */
   #used = nothing();
   #credited = nothing();
+  /** The use since the last reading, and that between the readings before. They give the present pace. */
+  #span = { fromMs: Date.now(), used: nothing() };
+  #recent: SpanUsed[] = [];
 
   constructor(phase: number) {
     this.#phase = phase;
@@ -51,10 +55,12 @@ export class UsageMeter {
 
   count(quota: keyof Used, amount: number): void {
     this.#used[quota] += amount;
+    this.#span.used[quota] += amount;
   }
 
   /** Saves the counts if that is due. If the storage refuses, they wait for a later call. */
   save(sql: SqlStorage): void {
+    this.#takeReading();
     unlessOverQuota(() => {
       this.#step ??= this.#begin(sql);
       if (this.#day !== dayOf(Date.now())) this.#endDay(sql);
@@ -77,7 +83,14 @@ export class UsageMeter {
     const TimeMs = Date.now();
     if (this.#day !== dayOf(TimeMs)) Days.push({ Day: dayOf(TimeMs), ...nothing(), StoredBytes: sql.databaseSize });
     const whole = (day: DayUsed): DayUsed => ({ ...day, ...eachQuota((quota) => Math.max(0, Math.round(day[quota]))) });
-    return { Covers: COVERS, TimeMs, SinceMs, WritesRefused, Days: Days.map(whole) };
+    return { Covers: COVERS, TimeMs, SinceMs, WritesRefused, Days: Days.map(whole), Recent: this.#recent };
+  }
+
+  #takeReading(): void {
+    const TookMs = Date.now() - this.#span.fromMs;
+    if (TookMs < SPAN_MS) return;
+    this.#recent = [...this.#recent, { ...this.#span.used, TookMs }].slice(-STEADY_SPANS);
+    this.#span = { fromMs: Date.now(), used: nothing() };
   }
 
   /** Returns the first step. */

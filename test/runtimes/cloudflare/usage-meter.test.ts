@@ -96,6 +96,41 @@ test("doctor: it warns before a cap, but not an account that has been beyond one
   assert.match(usageSummary(atNoon(30_000, 15_000)), /rows written 15% \(30%\).*about \$5\.00.*not the whole account/);
 });
 
+/** The report of a new object after some minutes, with the requests of each. */
+function afterMinutes(...minutes: number[]): QuotaReport {
+  let nowMs = MIDNIGHT_MS + DAY_MS - 90_000;
+  let report: QuotaReport | undefined;
+  withClock(
+    () => nowMs,
+    ({ sql }) => {
+      const meter = new UsageMeter(1);
+      for (const requests of minutes)
+        for (let request = 0; request < requests; request++) {
+          nowMs += 60_000 / requests;
+          meter.count("Requests", 1);
+          meter.save(sql);
+        }
+      report = meter.report(sql, false);
+    },
+  );
+  return report!;
+}
+
+test("doctor: it shows the present pace after a minute, also across midnight", () => {
+  assert.match(usageSummary(afterMinutes()), /not known yet, so ask again in a minute/);
+  assert.match(usageSummary(afterMinutes(30)), /requests 0% \(0%\).*at the present pace: requests 43%/);
+  assert.match(usageSummary(afterMinutes(600, 30)), /at the present pace: requests 43%/);
+  assert.doesNotMatch(usageSummary(atNoon(1)), /present pace/, "a Worker of 0.8.0 never knows it");
+});
+
+test("doctor: it warns of a pace that has lasted for five minutes, and not of a short job", () => {
+  assert.deepEqual(quotaFindings(afterMinutes(150, 150, 150, 150)), []);
+  assert.deepEqual(quotaFindings(afterMinutes(6, 6, 6, 6, 6, 600, 600)), []);
+  const [warning, ...others] = quotaFindings(afterMinutes(6, 150, 150, 150, 150, 150));
+  assert.match(warning?.Problem ?? "", /daily requests, and would use 216% in a day at the pace of the last minutes/);
+  assert.deepEqual(others, []);
+});
+
 test("costs: what is beyond the plan is rounded up to whole millions", () => {
   const month = { Requests: 10_760_000, RowsWritten: 2e6, RowsRead: 0, AwakeMs: 30 * DAY_MS };
   assert.equal(billOf(month, 1e9), 6.5);
