@@ -46,7 +46,7 @@ export interface Discovery extends Replica<readonly Instance[]> {
    * It can stand in for the standard `fetch`, also unbound. A URL's scheme, host and port are ignored.
    * @throws NoInstanceError, the error from loading the instances, or the last attempt's error
    */
-  fetch: (input: string | URL | Request, request?: ServiceRequest) => Promise<Response>;
+  fetch(this: void, input: string | URL | Request, request?: ServiceRequest): Promise<Response>;
 }
 
 /** Implements the client's `discover`. */

@@ -66,7 +66,9 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
     const files = TYPED_RELEASES.flatMap((version) => {
       const declarations = recordedTypes(version);
       // The bundler of 0.8.0 declared this class as a value, but only its type was ever exported.
-      write(join(folder, version), replaced(declarations, /(?<=^export \{.*)\b\w+ as Transport\b/m, "type $&"));
+      const exported = replaced(declarations, /(?<=^export \{.*)\b\w+ as Transport\b/m, "type $&");
+      // A whole client still fits the limiter. A stand-in for one has an upgrade step.
+      write(join(folder, version), replaced(exported, /(?<=function createRateLimiter\(client: )\{[^}]*\}/, "Client"));
       return Object.keys(declarations)
         .filter(isEntry)
         .map((path) => {
