@@ -157,7 +157,9 @@ export class Visitors {
       if (isCut && stopTextOf(body) !== "") controller.enqueue(utf8(stopTextOf(body)));
       controller.close();
     };
-    return { status, headers, body: new ReadableStream({ pull, cancel: cut }, { highWaterMark: 0 }) };
+    // Middleware that compresses would hold lines back until its buffer is full.
+    const all = isEndless(body) ? [...headers, "Cache-Control", "no-transform"] : headers;
+    return { status, headers: all, body: new ReadableStream({ pull, cancel: cut }, { highWaterMark: 0 }) };
   }
 }
 

@@ -1,6 +1,7 @@
 // A Hono app that gives all requests below its mount point to one function. Both forms of `api` are built on it.
 import type { Context, Hono, HonoRequest } from "hono";
 import { Hono as TinyHono } from "hono/tiny";
+import { andThen } from "../../src/util/and-then.ts";
 
 /** Answers a request whose body is unread. @param prefix the mount point as the URL spells it, without a final slash */
 type ServeBelow = (c: Context, request: Request, prefix: string) => Response | Promise<Response>;
@@ -19,10 +20,18 @@ export function mountable(serve: ServeBelow): Hono {
     if (prefix === null) return c.text("Invalid URL path: it has an empty segment or a wrong percent-encoding", 400);
     // The web UI's relative addresses need the slash.
     if (prefix === path) return c.redirect(`${prefix}/${url.slice(query)}`, 307);
-    if (raw.method === "GET" || raw.method === "HEAD" || !raw.bodyUsed) return serve(c, raw, prefix);
-    return unread(c.req).then((request) => serve(c, request, prefix));
+    const isUnread = raw.method === "GET" || raw.method === "HEAD" || !raw.bodyUsed;
+    const reply = isUnread ? serve(c, raw, prefix) : unread(c.req).then((request) => serve(c, request, prefix));
+    return andThen(reply, (made) => withAppHeaders(c, made));
   };
   return new TinyHono().all(`/:${REST}{[\\s\\S]+}`, handler).all("/*", handler);
+}
+
+/** Hono adds what middleware has set so far only to replies that it makes itself. */
+function withAppHeaders(c: Context, reply: Response): Response {
+  for (const [name, value] of c.newResponse(null).headers)
+    if (name === "set-cookie" || name === "vary" || !reply.headers.has(name)) reply.headers.append(name, value);
+  return reply;
 }
 
 /** The part of the path before the parameter. Hono has decoded that, so the two are compared decoded. */

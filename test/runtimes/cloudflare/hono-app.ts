@@ -18,6 +18,7 @@ app.use("/teams/*", async (c, next) => {
   c.req.raw = new Request(c.req.raw);
   c.req.raw.headers.delete("cf-connecting-ip");
   await c.req.text();
+  c.header("X-Before", "1");
   await next();
 });
 app.basePath("/teams/:team").route("/consul", api({ guardedByApp: true }));

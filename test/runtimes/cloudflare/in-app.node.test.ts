@@ -81,6 +81,7 @@ describe("in an app without a secret", () => {
   test("a datacenter is served below a parameter, after middleware has read the body, and without Hono's help", async () => {
     const put = await app().put("/teams/a%20b/consul/v1/kv//read", "twice");
     assert.deepEqual([put.url, await put.text()], [`${app().base}/teams/a%20b/consul/v1/kv/read`, "true"]);
+    assert.equal(put.headers.get("X-Before"), "1");
     assert.equal(await app().text("/plain/v1/kv//read?raw"), "twice");
   });
 

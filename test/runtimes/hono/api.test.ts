@@ -4,6 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { Hono } from "hono";
+import { compress } from "hono/compress";
+import { setCookie } from "hono/cookie";
 import { api } from "../../../runtimes/hono/index.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { serve } from "./serve.ts";
@@ -36,6 +38,34 @@ test("api refuses an agent that would let every visitor in, unless the app guard
     assert.equal(await said(api(agent, GUARDED).request("/v1/catalog/datacenters")), '200 ["dc1"]');
   }
   assert.throws(() => api(Promise.resolve() as never), /await startAgent/);
+});
+
+test("what middleware sets before and after a reply reaches the visitor, once", async () => {
+  await using agent = await start();
+  for (const readsReply of [false, true]) {
+    const app = new Hono()
+      .use(async (c, next) => {
+        if (readsReply) void c.res;
+        setCookie(c, "before", "1");
+        c.header("X-Before", "1");
+        await next();
+        setCookie(c, "after", "2");
+      })
+      .route("/consul", api(agent, GUARDED));
+    for (const init of [put("1"), {}, {}]) {
+      const { headers } = await app.request("/consul/v1/kv/a", init);
+      assert.deepEqual(headers.getSetCookie(), ["before=1; Path=/", "after=2; Path=/"]);
+      assert.deepEqual([headers.get("X-Before"), headers.get("Content-Type")], ["1", "application/json"]);
+    }
+  }
+});
+
+test("compress does not hold back the lines of an endless reply", async () => {
+  await using agent = await start();
+  const app = new Hono().use(compress()).route("/", api(agent, GUARDED));
+  const { headers, body } = await app.request("/v1/agent/monitor", { headers: { "Accept-Encoding": "gzip" } });
+  await body!.cancel();
+  assert.equal(headers.get("Content-Encoding"), null);
 });
 
 test("a reload neither opens a mounted agent nor lends its new default token", async () => {
