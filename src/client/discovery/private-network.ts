@@ -33,7 +33,11 @@ export const sendPrivately = (
 ): Promise<Response> => {
   // The other end may parse URLs in another way, so it gets the spelling that was judged.
   const { href } = new URL(url);
-  if ((init.redirect ?? "follow") !== "follow") return send(network, href, init);
-  const step = (at: string, own: RequestInit): Promise<Response> => send(network, at, own);
+  const step = async (at: string, own: RequestInit): Promise<Response> => {
+    const response = await send(network, at, own);
+    // A wrapper around a binding may lose the URL, which a proxy needs to recognize the instance in a `Location`.
+    return response.url ? response : Object.defineProperty(response, "url", { value: at, configurable: true });
+  };
+  if ((init.redirect ?? "follow") !== "follow") return step(href, init);
   return following(step, href, { ...init, redirect: "manual" }, (from, to) => to.href.startsWith(`${from.origin}/`));
 };

@@ -29,15 +29,23 @@ export function standardFetch(
   send: (path: string, request?: ServiceRequest) => Promise<Response>,
 ): (input: string | URL | Request, request?: ServiceRequest) => Promise<Response> {
   const sendWhole = async (input: string | URL | Request, given?: ServiceRequest): Promise<Response> => {
-    // Frameworks and test runners have their own classes, so `instanceof` would not do.
-    const request = "url" in Object(input) ? (input as Request) : undefined;
-    const url = request?.url ?? `${input as string}`;
-    if (!URL.canParse(url)) throw new TypeError("a service's fetch() needs a path, a valid URL or a Request");
-    const { pathname, search } = new URL(url);
-    return send(rooted(pathname) + search, request ? await merged(request, given, sleep) : given);
+    const path = pathOf(isRequest(input) ? input.url : input);
+    // Workers often pass on a request as `fetch(url, request)`.
+    if (isRequest(given)) return send(path, await merged(given, undefined, sleep));
+    return send(path, isRequest(input) ? await merged(input, given, sleep) : given);
   };
-  return (input, given) =>
-    typeof input === "string" && !ABSOLUTE.test(input) ? send(rooted(input), given) : sendWhole(input, given);
+  return (input, given) => (isPath(input) && !isRequest(given) ? send(rooted(input), given) : sendWhole(input, given));
+}
+
+const isPath = (input: unknown): input is string => typeof input === "string" && !ABSOLUTE.test(input);
+/** Frameworks and test runners have their own classes, so `instanceof` would not do. */
+const isRequest = (value: unknown): value is Request => "url" in Object(value) && "bodyUsed" in Object(value);
+
+function pathOf(input: unknown): string {
+  if (isPath(input)) return rooted(input);
+  if (!URL.canParse(input as string)) throw new TypeError("a service's fetch() needs a path, a valid URL or a Request");
+  const { pathname, search } = new URL(input as string);
+  return rooted(pathname) + search;
 }
 
 /** The options that a `Request` stands for, with those that override them. */

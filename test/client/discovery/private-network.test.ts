@@ -171,6 +171,15 @@ for (const [kind, create] of CLIENTS) {
     for (let count = 0; count < 20; count++) assert.ok((await api.fetch("/", POST)).ok);
   });
 
+  test(`${kind} client: Hono's proxy hides a private address in a redirect, also if the reply has no URL`, async () => {
+    await using it = await recorded(create);
+    const { name } = await it.service("10.0.0.1");
+    const handler = proxy(name, { prefix: "/p", discover: { background: false } });
+    it.answer = () => redirect("http://10.0.0.1:8080/y", 302);
+    const { headers } = await new Hono().use(consul(it.client)).all("*", handler).request("/p/x");
+    assert.equal(headers.get("Location"), "/p/y");
+  });
+
   test(`${kind} client: Hono's proxy uses the network, also for a streamed upload`, async () => {
     await using it = await recorded(create);
     const { name } = await it.service("127.0.0.1", "10.0.0.1", "10.0.0.2");

@@ -36,6 +36,17 @@ for (const [kind, create] of CLIENTS) {
       await assert.rejects(fetch(input as never), /needs a path, a valid URL or a Request/);
   });
 
+  test(`${kind} client: a Request may stand for the options`, async () => {
+    await using it = await recorded(create);
+    const { fetch } = await it.service("10.0.0.1");
+    for (const input of ["/x", new URL("http://api/x"), new Request("http://api/x")]) {
+      await fetch(input, post(encoded("abc") as BodyInit, { headers: { cookie: "z=1" } }));
+      const { url, init, body } = it.calls.pop()!;
+      const cookie = new Headers(init.headers).get("cookie");
+      assert.deepEqual([url, init.method, cookie, body], ["http://10.0.0.1:8080/x", "POST", "z=1", "abc"]);
+    }
+  });
+
   test(`${kind} client: a Request gives its method, headers, body and signal, and options override them`, async () => {
     await using it = await recorded(create);
     const { fetch } = await it.service("10.0.0.1");
