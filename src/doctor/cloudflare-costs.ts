@@ -73,13 +73,13 @@ export const eachQuota = (amount: (quota: keyof Used) => number): Used => ({
 export interface UsageForecast {
   readonly today: Used;
   readonly storedBytes: number;
-  /** At the pace of yesterday and today. */
+  /** At the pace of yesterday and today, or at the steady one if that is faster. */
   readonly byMidnight: Used;
   /** A day at the pace between the last two readings. Null if there is only one. */
   readonly present: Used | null;
   /** A day at the slowest pace of the last minutes, which a short job does not raise. Null if they are too few. */
   readonly steady: Used | null;
-  /** Thirty days at the pace of the last week. */
+  /** Thirty days at the pace of the last week, or at the steady one if that is faster. */
   readonly month: Used;
   readonly dollars: number;
   /** True if a day has gone well beyond a free cap, which only the paid plan allows. */
@@ -100,11 +100,13 @@ const slowestDay = (spans: readonly SpanUsed[]): Used =>
 /** Makes a forecast from an object's counts. */
 export function forecast({ Days, TimeMs, SinceMs, WritesRefused, Recent = [] }: QuotaReport): UsageForecast {
   const midnightMs = TimeMs - (TimeMs % DAY_MS);
+  const steady = Recent.length >= STEADY_SPANS ? slowestDay(Recent) : null;
   const atPace = (daysBack: number, forMs: number): Used => {
     const fromMs = midnightMs - daysBack * DAY_MS;
     const days = Days.filter(({ Day }) => Date.parse(Day) >= fromMs);
     const tookMs = Math.max(PACE_MS_MIN, TimeMs - Math.max(fromMs, SinceMs));
-    return eachQuota((quota) => (days.reduce((sum, day) => sum + day[quota], 0) * forMs) / tookMs);
+    const average = (quota: keyof Used): number => days.reduce((sum, day) => sum + day[quota], 0) / tookMs;
+    return eachQuota((quota) => forMs * Math.max(average(quota), (steady?.[quota] ?? 0) / DAY_MS));
   };
   const today = eachQuota((quota) => Days.at(-1)?.[quota] ?? 0);
   const storedBytes = Days.at(-1)?.StoredBytes ?? 0;
@@ -116,7 +118,7 @@ export function forecast({ Days, TimeMs, SinceMs, WritesRefused, Recent = [] }: 
     storedBytes,
     byMidnight: eachQuota((quota) => today[quota] + rest[quota]),
     present: Recent.length > 0 ? slowestDay(Recent.slice(-1)) : null,
-    steady: Recent.length >= STEADY_SPANS ? slowestDay(Recent) : null,
+    steady,
     month,
     dollars: billOf(month, storedBytes),
     isPaid: !WritesRefused && (Days.some(isBeyond) || storedBytes > PAID_SHARE * FREE_STORED_BYTES),

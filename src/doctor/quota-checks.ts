@@ -43,7 +43,7 @@ export function quotaFindings(usage: QuotaReport): Finding[] {
       used !== null && used[quota] >= WARNING_SHARE * FREE_CAPS[quota];
     const heading = [
       isNear(byMidnight) && `is heading for ${percentOf(byMidnight, quota)} by 00:00 UTC`,
-      isNear(steady) && `would use ${percentOf(steady, quota)} in a day at the pace of the last minutes`,
+      isNear(steady) && `would use at least ${percentOf(steady, quota)} in a day like the last five minutes`,
     ].filter(Boolean);
     if (heading.length === 0) return [];
     const atCap = quota === "RowsWritten" ? "writes are refused, and reads may fail" : "it stops answering";
@@ -69,10 +69,10 @@ export function usageSummary(usage: QuotaReport): string {
   );
   const pace = present && QUOTAS.map((quota) => `${QUOTA_NAMES[quota]} ${percentOf(present, quota)}`);
   return (
-    `Today's use of the free plan's caps (and by 00:00 UTC, at the average pace): ${each.join(", ")}. ` +
-    (pace ? `A whole day at the present pace: ${pace.join(", ")}. ` : "") +
+    `Today's use of the free plan's caps (and the forecast for 00:00 UTC): ${each.join(", ")}. ` +
+    (pace ? `A whole day at the present pace, that of about the last minute: ${pace.join(", ")}. ` : "") +
     (usage.Recent?.length === 0 ? "The present pace is not known yet, so ask again in a minute. " : "") +
-    `On the paid plan, a month at last week's pace costs about $${dollars.toFixed(2)}. This counts only the datacenter's object, not the whole account.` +
+    `On the paid plan, a month costs about $${dollars.toFixed(2)}. This counts only the datacenter's object, not the whole account.` +
     (usage.Replicas ? " Replicas need the paid plan: each one in use takes 85% of the free plan's duration." : "")
   );
 }

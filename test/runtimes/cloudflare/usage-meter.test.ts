@@ -118,8 +118,8 @@ function afterMinutes(...minutes: number[]): QuotaReport {
 
 test("doctor: it shows the present pace after a minute, also across midnight", () => {
   assert.match(usageSummary(afterMinutes()), /not known yet, so ask again in a minute/);
-  assert.match(usageSummary(afterMinutes(30)), /requests 0% \(0%\).*at the present pace: requests 43%/);
-  assert.match(usageSummary(afterMinutes(600, 30)), /at the present pace: requests 43%/);
+  assert.match(usageSummary(afterMinutes(30)), /requests 0% \(0%\).*at the present pace.*: requests 43%/);
+  assert.match(usageSummary(afterMinutes(600, 30)), /at the present pace.*: requests 43%/);
   assert.doesNotMatch(usageSummary(atNoon(1)), /present pace/, "a Worker of 0.8.0 never knows it");
 });
 
@@ -127,8 +127,13 @@ test("doctor: it warns of a pace that has lasted for five minutes, and not of a 
   assert.deepEqual(quotaFindings(afterMinutes(150, 150, 150, 150)), []);
   assert.deepEqual(quotaFindings(afterMinutes(6, 6, 6, 6, 6, 600, 600)), []);
   const [warning, ...others] = quotaFindings(afterMinutes(6, 150, 150, 150, 150, 150));
-  assert.match(warning?.Problem ?? "", /daily requests, and would use 216% in a day at the pace of the last minutes/);
+  assert.match(
+    warning?.Problem ?? "",
+    /daily requests, and is heading for 21\d% by 00:00 UTC.*would use at least 216%/,
+  );
   assert.deepEqual(others, []);
+  // That is 6.5 million requests, of which the paid plan includes one.
+  assert.equal(forecast(afterMinutes(150, 150, 150, 150, 150)).dollars, 5.9);
 });
 
 test("costs: what is beyond the plan is rounded up to whole millions", () => {
