@@ -20,7 +20,7 @@ export interface RateLimitOptions extends Omit<RateLimiterOptions, "limit"> {
   cost?: number | ((c: Context) => number | Promise<number>) | undefined;
   /** The limiter's name in the headers, in printable ASCII. Default: its prefix. */
   policy?: string | undefined;
-  /** Makes the reply to a request over the limit. Default: a short text with status 429. */
+  /** Makes the reply to a request over the limit. Its status is 429, unless you give another. Default: a short text. */
   refuse?(c: Context): Response | Promise<Response>;
 }
 
@@ -56,7 +56,7 @@ export function rateLimit(options: RateLimitOptions): RateLimitMiddleware {
   // Each hit brings its own limit.
   const shared = checkedLimits({ ...options, limit: typeof options?.limit === "function" ? 1 : options?.limit });
   const { key, cost: usualCost = 1, windowMs, policy = encodeURI(shared.prefix) } = options;
-  const { refuse = (c) => c.text("Too many requests. Try again later.\n", 429) } = options;
+  const { refuse = (c) => c.text("Too many requests. Try again later.\n") } = options;
   if (typeof key !== "function") throw new TypeError("give rateLimit() a function key, which names a request's user");
   if (typeof usualCost !== "function" && !(Number.isSafeInteger(usualCost) && usualCost >= 0))
     throw new TypeError("cost must be a whole number, 0 or more, or a function that returns one");
@@ -94,7 +94,10 @@ export function rateLimit(options: RateLimitOptions): RateLimitMiddleware {
     quotas.set(c, quota);
     try {
       if (allowed) await next();
-      else c.res = await refuse(c);
+      else {
+        c.status(429);
+        c.res = await refuse(c);
+      }
     } finally {
       const left = seconds(quota.resetMs);
       // The drafts before 12 have r and t for a and w.

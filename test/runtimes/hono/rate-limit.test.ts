@@ -1,7 +1,7 @@
 // The rate limiter as middleware, against a real agent in memory.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Handler, Hono } from "hono";
+import { type Context, type Handler, Hono } from "hono";
 import { cors } from "hono/cors";
 import { HTTPException } from "hono/http-exception";
 import { languageDetector } from "hono/language";
@@ -23,6 +23,7 @@ test("the middleware sends the standard headers with any reply, and fails withou
     .get("/early", limited("a/", 1))
     .use(consul(agent.client))
     .get("/own", limited("b/", 1, { refuse: () => Response.redirect("https://example.com/", 303) }), ok)
+    .get("/json", limited("f/", 1, { refuse: (c: Context) => c.json({ error: "slow down" }) }), ok)
     .get("/thrown", limited("e/", 1, { refuse: () => Promise.reject(new Error("no")) }), ok)
     .get("/", limited("c/", 9), limited("d/", 1), () => Response.redirect("https://example.com/"));
 
@@ -30,8 +31,8 @@ test("the middleware sends the standard headers with any reply, and fails withou
   assert.equal(passed.headers.get("RateLimit-Policy"), '"c/";q=9;w=600, "d/";q=1;w=600');
   assert.equal(quotaOf(passed), '302 "c/";r=8;t=600;a=8;w=600, "d/";r=0;t=600;a=0;w=600');
   assert.equal(passed.headers.get("Retry-After"), null);
-  for (const path of ["/own", "/thrown"]) await app.request(`${path}?user=ada`);
-  for (const [path, status] of Object.entries({ "/": 429, "/own": 303, "/thrown": 500 })) {
+  for (const path of ["/own", "/json", "/thrown"]) await app.request(`${path}?user=ada`);
+  for (const [path, status] of Object.entries({ "/": 429, "/own": 303, "/json": 429, "/thrown": 500 })) {
     const refused = await app.request(`${path}?user=ada`);
     assert.match(quotaOf(refused), new RegExp(`^${status} .*;r=0;t=600;a=0;w=600$`));
     assert.equal(refused.headers.get("Retry-After"), "600");

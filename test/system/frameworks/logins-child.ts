@@ -185,7 +185,7 @@ async function loginIsLimited(): Promise<void> {
   const { app } = await load("login.ts");
   let attempts = 0;
   const login = (user: string, password = "wrong"): Promise<Response> => {
-    const headers = { "CF-Connecting-IP": `2001:db8::${(attempts += 1)}` };
+    const headers = { "CF-Connecting-IP": `2001:db8::${(attempts += 1)}`, "Content-Type": "application/json" };
     return app.request("/login", { method: "POST", headers, body: JSON.stringify({ user, password }) });
   };
   const { headers } = await login("ada");
@@ -196,6 +196,10 @@ async function loginIsLimited(): Promise<void> {
   for (let at = 0; at < 6; at += 1) statuses.push((await login("Ada")).status);
   assert.deepEqual(statuses, [401, 401, 401, 401, 401, 429]);
   assert.deepEqual(statusesOf(await fifty(() => login(`user ${attempts}`, "right"))), [12, 38]);
+  for (const body of ["", "{", "null", '{"user":""}']) {
+    const headers = { "CF-Connecting-IP": "192.0.2.1", "Content-Type": "application/json" };
+    assert.equal((await app.request("/login", { method: "POST", headers, body })).status, 400, body);
+  }
 }
 
 await linksWorkOnce();
