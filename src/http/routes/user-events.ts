@@ -73,5 +73,7 @@ async function list(c: Context): Promise<Reply> {
   // Parse the index only to validate it. It has 64 bits, so it is compared as text.
   parseIndex(index);
   const events = await c.act(eventList, { name: c.query.get("name") ?? "", index }, localWaitOf(c));
-  return c.reply(events.rows, 200, ["X-Consul-Index", events.index, ...c.filterHeaders(events)]);
+  // With bytes in it, the list could not go to the engine's own encoder, which is ten times as fast.
+  const rows = events.rows.map((event) => ({ ...event, Payload: event.Payload?.toBase64() ?? null }));
+  return c.reply(rows, 200, ["X-Consul-Index", events.index, ...c.filterHeaders(events)]);
 }
