@@ -42,6 +42,7 @@ export class ServerCa {
   #changing: Promise<unknown> = Promise.resolve();
   #opened: { rootId: string; signer: Authority } | null = null;
   #limit: { perSecond: number; bucket: TokenBucket } | null = null;
+  #firstDomain: { readonly cluster: string; readonly name: string } | null = null;
   #signing = 0;
   #timer: Timer | null = null;
   #failures = 0;
@@ -88,8 +89,13 @@ export class ServerCa {
 
   /** The trust domain that a new CA gets, or "" if this server cannot tell yet. */
   get firstTrustDomain(): string {
-    const id = this.#firstSettings.clusterId || this.#derivedId;
-    return id && trustDomain(id);
+    // Until there is a CA, every read of a discovery chain asks for it twice.
+    const cluster = this.#agent.serverRole.forming.cluster.value;
+    if (this.#firstDomain?.cluster !== cluster) {
+      const id = this.#firstSettings.clusterId || this.#derivedId;
+      this.#firstDomain = { cluster, name: id && trustDomain(id) };
+    }
+    return this.#firstDomain.name;
   }
 
   /** Stores new settings, and rotates the root if they describe a different root. */
