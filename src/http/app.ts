@@ -19,7 +19,8 @@ import { HttpReplyCache, type KeptReply } from "./reply-cache.ts";
 import {
   agedReply,
   AgedReply,
-  denyingByDefault,
+  dresser,
+  formOf,
   headerValue,
   reply,
   type Reply,
@@ -27,7 +28,6 @@ import {
   textReply,
   toResponse,
   withFinalNewline,
-  withHeaders,
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { logged, shownTarget } from "./request-log.ts";
@@ -46,14 +46,12 @@ export class HttpApp {
   #find: (path: string) => PathRoutes | undefined = () => undefined;
   readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
-  /** The headers that the configuration adds to every reply. */
-  readonly #headers: readonly string[];
-  readonly #deniesByDefault: boolean;
+  /** Null if the configuration changes no header. */
+  readonly #dresser: ((plain: Reply) => Reply) | null;
   readonly #audit: AuditLog | null;
   readonly #cors: Cors;
   readonly #parts: readonly FeaturePart[];
   readonly #answering: readonly FeaturePart[];
-  readonly #dressed = new WeakMap<Reply, Reply>();
   readonly #pinned: Serve;
 
   constructor(agent: Agent, parts: readonly FeaturePart[]) {
@@ -66,13 +64,14 @@ export class HttpApp {
     this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
     this.#guard = new Guard(agent.config, (address) => isPublishedPort(agent, address));
     const { responseHeaders } = agent.config.httpConfig;
-    this.#deniesByDefault = agent.config.acl.defaultPolicy === "deny" && agent.gate.isOn;
+    const deniesByDefault = agent.config.acl.defaultPolicy === "deny" && agent.gate.isOn;
     this.#cors = new Cors(responseHeaders);
-    this.#headers = [
+    const added = [
       ...Object.entries(responseHeaders).flatMap(wireHeader),
       ...this.#cors.headers,
       ...(agent.config.translateWanAddrs ? ["X-Consul-Translate-Addresses", "true"] : []),
     ];
+    this.#dresser = added.length > 0 || deniesByDefault ? dresser(added, deniesByDefault) : null;
   }
 
   /** Replaces the routes. The first request builds the router, which would be a large part of an agent's start. */
@@ -268,15 +267,8 @@ export class HttpApp {
 
   /** Adds the configured response headers and default policy. */
   #dress(answer: Reply): Reply {
-    if (this.#headers.length === 0 && !this.#deniesByDefault) return answer;
-    if (answer instanceof AgedReply) return answer.on(this.#dress(answer.origin));
-    let dressed = this.#dressed.get(answer);
-    if (dressed === undefined) {
-      const own = this.#deniesByDefault ? denyingByDefault(answer.headers) : answer.headers;
-      dressed = withHeaders(answer, [...own, ...this.#headers]);
-      this.#dressed.set(answer, dressed);
-    }
-    return dressed;
+    if (this.#dresser === null) return answer;
+    return answer instanceof AgedReply ? answer.on(this.#dress(answer.origin)) : formOf(answer, this.#dresser);
   }
 }
 

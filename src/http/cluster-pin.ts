@@ -8,7 +8,7 @@ import { OperationalError } from "../types/error.ts";
 import { collapsedTarget, Retargeted } from "./canonical-path.ts";
 import { errorReply } from "./error-replies.ts";
 import { QueryString } from "./query-string.ts";
-import { AgedReply, headerValue, type Reply, withHeaders } from "./reply.ts";
+import { AgedReply, formOf, headerValue, type Reply, withHeaders } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
 type Serve = (request: HttpRequest) => Reply | Promise<Reply>;
@@ -74,20 +74,16 @@ function splitPin(target: string): { id: string; rest: string } | null {
 class Labels {
   readonly id: string;
   readonly isInMemory: boolean;
-  readonly #headers: readonly string[];
-  readonly #replies = new WeakMap<Reply, Reply>();
+  readonly #label: (reply: Reply) => Reply;
 
   constructor(id: string, inMemory: boolean) {
     this.id = id;
     this.isInMemory = inMemory;
-    this.#headers = [CLUSTER_HEADER, headerValue(id), ...(inMemory ? [IN_MEMORY_HEADER, "true"] : [])];
+    const headers = [CLUSTER_HEADER, headerValue(id), ...(inMemory ? [IN_MEMORY_HEADER, "true"] : [])];
+    this.#label = (reply) => withHeaders(reply, reply.headers.concat(headers));
   }
 
   on(reply: Reply): Reply {
-    if (reply instanceof AgedReply) return reply.on(this.on(reply.origin));
-    let labelled = this.#replies.get(reply);
-    if (labelled === undefined)
-      this.#replies.set(reply, (labelled = withHeaders(reply, [...reply.headers, ...this.#headers])));
-    return labelled;
+    return reply instanceof AgedReply ? reply.on(this.on(reply.origin)) : formOf(reply, this.#label);
   }
 }

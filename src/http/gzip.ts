@@ -1,7 +1,7 @@
 // Compresses replies for clients that accept gzip. A shared reply is compressed only once.
 import { gzipWhole } from "../host/gzip-whole.ts";
 import type { Platform } from "../platform.ts";
-import { AgedReply, type Reply } from "./reply.ts";
+import { AgedReply, formOf, type Reply, SharedReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
 /** Smaller bodies are sent uncompressed, as in Consul. */
@@ -17,6 +17,7 @@ export const isLarge = ({ body, headers }: Reply): boolean =>
 export function acceptsGzip(request: Pick<HttpRequest, "header">): boolean {
   const accepted = request.header("accept-encoding");
   if (accepted === null) return false;
+  if (accepted === "gzip") return true;
   for (const each of accepted.split(",")) {
     const [coding = "", ...parameters] = each.split(";");
     if (coding.trim().toLowerCase() === "gzip")
@@ -25,7 +26,8 @@ export function acceptsGzip(request: Pick<HttpRequest, "header">): boolean {
   return false;
 }
 
-const compressed = new WeakMap<Reply, Reply | Promise<Reply>>();
+/** Where a reply keeps its compressed form, or the promise of it. */
+const placeOfGzip = (): { result: Reply | Promise<Reply> | null } => ({ result: null });
 
 /** The reply with its body compressed. */
 export function gzipped(reply: Reply, gzip: Platform["gzip"] = gzipWhole): Reply | Promise<Reply> {
@@ -33,14 +35,9 @@ export function gzipped(reply: Reply, gzip: Platform["gzip"] = gzipWhole): Reply
     const origin = gzipped(reply.origin, gzip);
     return origin instanceof Promise ? origin.then((done) => reply.on(done)) : reply.on(origin);
   }
-  let result = compressed.get(reply);
-  if (result === undefined) {
-    result = gzip(reply.body as string | Uint8Array).then((body) => {
-      const done = { status: reply.status, headers: [...reply.headers, "Content-Encoding", "gzip"], body };
-      compressed.set(reply, done);
-      return done;
-    });
-    compressed.set(reply, result);
-  }
-  return result;
+  const place = formOf(reply, placeOfGzip);
+  return (place.result ??= gzip(reply.body as string | Uint8Array).then((body) => {
+    const headers = [...reply.headers, "Content-Encoding", "gzip"];
+    return (place.result = new SharedReply({ status: reply.status, headers, body }));
+  }));
 }

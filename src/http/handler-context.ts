@@ -388,7 +388,9 @@ export class Context implements Origin {
       const before = encodings.get(aged) as Reply | undefined;
       const now =
         before === undefined
-          ? prepared(encoding.encode(answer.shared.read.value, answerHeaders(this, answer, consistency, effective)))
+          ? new SharedReply(
+              prepared(encoding.encode(answer.shared.read.value, answerHeaders(this, answer, consistency, effective))),
+            )
           : agedReply(before, answer.lastContactMs);
       if (now !== before) encodings.set(aged, now);
       if (before === undefined) answer.shared.grew?.(bodyLength(now));

@@ -46,21 +46,48 @@ export function prepared(reply: Reply): Reply {
   return { status, headers, body: longUtf8(body) };
 }
 
-/** A reply that is sent many times. It builds its web `Headers` only once. */
-export class SharedReply implements Reply {
+/** What one function has made of a reply, and then what others have. */
+interface Form {
+  readonly make: (reply: Reply) => unknown;
+  readonly made: unknown;
+  readonly next: Form | null;
+}
+
+/** All agents of a process share the constant replies, and each agent adds a form of its own to them. */
+const FORMS_MAX = 8;
+
+/** A reply that keeps its forms. With a `WeakMap` for each form, collections would take a quarter of a read's time. */
+abstract class ReusedReply {
+  #forms: Form | null = null;
+
+  formBy<T>(this: ReusedReply & Reply, make: (reply: Reply) => T): T {
+    let count = 0;
+    for (let form = this.#forms; form !== null; form = form.next, count++)
+      if (form.make === make) return form.made as T;
+    const made = make(this);
+    this.#forms = { make, made, next: count < FORMS_MAX ? this.#forms : null };
+    return made;
+  }
+}
+
+/**
+ * What `make` makes of a reply, such as its compressed body or its bytes on the wire. For a reply that is sent many
+ * times, it is made once, so pass the same function each time.
+ */
+export const formOf = <T>(reply: Reply, make: (reply: Reply) => T): T =>
+  reply instanceof ReusedReply ? reply.formBy(make) : make(reply);
+
+/** A reply that is sent many times. */
+export class SharedReply extends ReusedReply implements Reply {
   readonly status: number;
   readonly headers: readonly string[];
   readonly body: ReplyBody;
-  #webHeaders: Headers | null = null;
 
   constructor({ status, headers, body }: Reply) {
+    super();
     this.status = status;
     this.headers = headers;
     this.body = body;
-  }
-
-  get webHeaders(): Headers {
-    return (this.#webHeaders ??= new Headers(pairs(this.headers)));
   }
 }
 
@@ -85,7 +112,7 @@ export function briefReply(encode: () => Reply, timers: Pick<Timers, "after">): 
 }
 
 /** A reply that asks for its body each time. */
-class LazyReply implements Reply {
+class LazyReply extends ReusedReply implements Reply {
   readonly status: number;
   readonly headers: readonly string[];
   declare readonly body: ReplyBody;
@@ -99,6 +126,7 @@ class LazyReply implements Reply {
   };
 
   constructor(status: number, headers: readonly string[], body: () => ReplyBody) {
+    super();
     this.status = status;
     this.headers = headers;
     this.#body = body;
@@ -106,11 +134,12 @@ class LazyReply implements Reply {
   }
 }
 
-/** A shared reply with other headers. It holds the body no longer than the original does. */
-export const withHeaders = (origin: Reply, headers: readonly string[]): Reply =>
-  origin instanceof LazyReply
-    ? new LazyReply(origin.status, headers, () => origin.body)
-    : new SharedReply({ ...origin, headers });
+/** The reply with other headers. It is shared if the original is, and holds the body no longer than that does. */
+export function withHeaders(origin: Reply, headers: readonly string[]): Reply {
+  if (origin instanceof LazyReply) return new LazyReply(origin.status, headers, () => origin.body);
+  const copy = { status: origin.status, headers, body: origin.body };
+  return origin instanceof SharedReply ? new SharedReply(copy) : copy;
+}
 
 /** A copy of a reply that differs only in its last contact, so a runtime can reuse the rest of its encoding. */
 export class AgedReply implements Reply {
@@ -171,14 +200,20 @@ export function headerValue(text: string): string {
 const DEFAULT_POLICY = "X-Consul-Default-Acl-Policy";
 /** Sent with every `/v1` reply. */
 const POLICY: readonly string[] = ["Vary", "Accept-Encoding", DEFAULT_POLICY, "allow"];
+const JSON_HEADERS: readonly string[] = ["Content-Type", JSON_TYPE, ...POLICY];
 
-/** The headers of a reply from an agent whose default policy is `deny`. */
-export const denyingByDefault = (headers: readonly string[]): string[] =>
-  headers.map((value, at) => (at % 2 === 1 && headers[at - 1] === DEFAULT_POLICY ? "deny" : value));
+/** Returns a function that adds an agent's own headers to a reply, and states its default policy. */
+export const dresser: (added: readonly string[], deniesByDefault: boolean) => (plain: Reply) => Reply =
+  (added, deniesByDefault) => (plain) => {
+    const headers = plain.headers.concat(added);
+    for (let at = 0; deniesByDefault && at < plain.headers.length; at += 2)
+      if (headers[at] === DEFAULT_POLICY) headers[at + 1] = "deny";
+    return withHeaders(plain, headers);
+  };
 
 /** A reply with an already serialised JSON body. */
 export function jsonReply(body: string, headers: readonly string[] = [], status = 200): Reply {
-  return { status, headers: ["Content-Type", JSON_TYPE, ...POLICY, ...headers], body };
+  return { status, headers: JSON_HEADERS.concat(headers), body };
 }
 
 /** Ends a JSON body with a newline, for terminals. Other replies are returned unchanged. */
@@ -217,9 +252,11 @@ export function toResponse(reply: Reply): Response {
   const { status, headers, body } = reply;
   return new Response(body, {
     status,
-    headers: reply instanceof SharedReply ? reply.webHeaders : pairs(headers),
+    headers: reply instanceof SharedReply ? formOf(reply, webHeaders) : pairs(headers),
   });
 }
+
+const webHeaders = ({ headers }: Reply): Headers => new Headers(pairs(headers));
 
 function pairs(headers: readonly string[]): [name: string, value: string][] {
   const list: [string, string][] = [];

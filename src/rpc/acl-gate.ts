@@ -50,7 +50,6 @@ export class Gate {
   /** Set by a feature. Gives the token that goes to another datacenter in place of a local one. */
   standInFor: (local: TokenSecret, datacenter: string) => TokenSecret = () => "";
   readonly #resolver: RightsResolver | null;
-  readonly #views = new WeakMap<SharedRead<unknown>, Views>();
 
   /** @param resolver null while ACLs are off: every token may then do everything. */
   constructor(resolver: RightsResolver | null) {
@@ -140,16 +139,16 @@ export class Gate {
     const wide = endpoint.wide === undefined ? null : (cache.wide?.(state, request, rights) ?? null);
     if (rights === ALL_RIGHTS) return wide ?? cache.run(state, endpoint, args);
     if (wide !== null) return new FilteredView(wide, rights, null);
-    const shared = cache.run(state, endpoint.sourceFor?.(rights) ?? endpoint, args);
-    let views = this.#views.get(shared);
-    if (views === undefined) this.#views.set(shared, (views = { byRights: new WeakMap(), copies: 0 }));
-    let view = views.byRights.get(rights) as FilteredView<R> | undefined;
+    const shared: SharedRead<R> & Viewed = cache.run(state, endpoint.sourceFor?.(rights) ?? endpoint, args);
+    // An answer that is not fresh is given to nobody else.
+    const views = shared.fresh ? (shared.views ??= new Views()) : null;
+    let view = views?.get(rights) as FilteredView<R> | undefined;
     if (view === undefined) {
       const whole = shared.read.value;
       const shown = endpoint.visible(whole, rights, args, state);
       const copy = shown === whole ? null : { value: shown, isFiltered: endpoint.isFiltered?.(shown, whole) ?? true };
       view = new FilteredView(shared, rights, copy);
-      if (shown === whole || views.copies++ < FILTERED_COPIES_MAX) views.byRights.set(rights, view);
+      if (views !== null && (shown === whole || views.copies++ < FILTERED_COPIES_MAX)) views.add(view);
       else view.grew = undefined;
     }
     return view;
@@ -314,9 +313,26 @@ function decide<A, R, S>(request: GuardedRequest<A, R, S>, rights: Rights, subje
   return { result: endpoint.denied(rights, args, subject) };
 }
 
-interface Views {
-  readonly byRights: WeakMap<Rights, FilteredView<unknown>>;
-  copies: number;
+/** A cached answer has a place for its views, which only the gate uses. */
+export interface Viewed {
+  views?: Views | undefined;
+}
+
+/** The views of one answer. Most have only one, and a `WeakMap` for each would slow every garbage collection. */
+class Views {
+  /** How many of them hide something. */
+  copies = 0;
+  #first: FilteredView<unknown> | null = null;
+  #others: WeakMap<Rights, FilteredView<unknown>> | null = null;
+
+  get(rights: Rights): FilteredView<unknown> | undefined {
+    return this.#first?.rights === rights ? this.#first : this.#others?.get(rights);
+  }
+
+  add(view: FilteredView<unknown>): void {
+    if (this.#first === null) this.#first = view;
+    else (this.#others ??= new WeakMap()).set(view.rights, view);
+  }
 }
 
 /** A cached answer as one token sees it. Views that hide nothing share the same value and encodings. */

@@ -1,7 +1,7 @@
 // Writes HTTP/1.1 replies for `fast-path.ts`. Many clients can share one reply, so its bytes are prepared once.
 import { STATUS_CODES, validateHeaderValue } from "node:http";
 import type { Socket } from "node:net";
-import { AgedReply, type Reply } from "../../../src/http/reply.ts";
+import { AgedReply, formOf, type Reply } from "../../../src/http/reply.ts";
 import { LACKS_LATIN1_SHORTCUT } from "../workarounds.ts";
 
 /** A body up to this length is copied into one buffer with the headers. A longer body is written without a copy. */
@@ -64,15 +64,7 @@ interface Head {
   readonly encoding: "latin1" | "utf8";
 }
 
-/** Cached, because many requests can share one reply. */
-const heads = new WeakMap<Reply, Head>();
-
-function wholeHeadOf(reply: Reply): Head {
-  if (reply instanceof AgedReply) return agedHeadOf(reply);
-  let head = heads.get(reply);
-  if (head === undefined) heads.set(reply, (head = newHeadOf(reply)));
-  return head;
-}
+const wholeHeadOf = (reply: Reply): Head => (reply instanceof AgedReply ? agedHeadOf(reply) : formOf(reply, newHeadOf));
 
 /** Reuses the original reply's head, replacing the one value that differs. */
 function agedHeadOf({ origin, at, headers }: AgedReply): Head {
@@ -85,9 +77,34 @@ function agedHeadOf({ origin, at, headers }: AgedReply): Head {
 function newHeadOf(reply: Reply): Head {
   const body = reply.body as Whole;
   const length = body === null ? 0 : typeof body === "string" ? Buffer.byteLength(body) : body.length;
-  const text = `${headOf(reply)}Content-Length: ${length}\r\n`;
   const encoding = length === body?.length && !LACKS_LATIN1_SHORTCUT ? "latin1" : "utf8";
-  return { text, isAscii: Buffer.byteLength(text) === text.length, encoding };
+  const read = headOfRead(reply);
+  const text = `${read ?? headOf(reply)}Content-Length: ${length}\r\n`;
+  return { text, isAscii: read !== null || Buffer.byteLength(text) === text.length, encoding };
+}
+
+const INDEX = "X-Consul-Index";
+const DIGITS = /^\d+$/;
+/** The latest read, and its head before and after the value of its index, which is at `at` in its headers. */
+let latest = { status: 0, headers: [] as readonly string[], at: 0, before: "", after: "" };
+
+/** Like `headOf`, for the heads of reads, which mostly differ only in their index. Null unless it is one, in ASCII. */
+function headOfRead(reply: Reply): string | null {
+  const { status, headers } = reply;
+  let isAlike = status === latest.status && headers.length === latest.headers.length;
+  for (let at = 0; isAlike && at < headers.length; at++)
+    isAlike = at === latest.at || headers[at] === latest.headers[at];
+  if (!isAlike) {
+    const at = headers.indexOf(INDEX) + 1;
+    if (at % 2 === 0) return null;
+    const text = headOf(reply);
+    if (Buffer.byteLength(text) !== text.length) return null;
+    const line = `\r\n${INDEX}: `;
+    const from = text.indexOf(line) + line.length;
+    latest = { status, headers, at, before: text.slice(0, from), after: text.slice(text.indexOf("\r\n", from)) };
+  }
+  const index = headers[latest.at] as string;
+  return DIGITS.test(index) ? latest.before + index + latest.after : null;
 }
 
 /** The status line and the reply's own headers. */

@@ -1,6 +1,6 @@
 // Writes a reply through `node:http`.
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { isEndless, type Reply } from "../../../src/http/reply.ts";
+import { formOf, isEndless, type Reply } from "../../../src/http/reply.ts";
 import { connectionOf } from "../sockets/connection.ts";
 import { DISCARDED_MS_MAX, endsConnection, isShed, SHED_LINGER_MS } from "./fast-body.ts";
 import { closeAtEnd } from "./node-request.ts";
@@ -25,7 +25,7 @@ export function write(reply: Reply, message: IncomingMessage, response: ServerRe
     response.shouldKeepAlive = false;
     setTimeout(() => message.socket.destroy(), SHED_LINGER_MS).unref();
   } else if (isUnread) discard(message);
-  const { headers, whole } = wireForm(reply);
+  const { headers, whole } = formOf(reply, wireForm);
   // Given this header, `node:http` adds no `Keep-Alive`. In HTTP/1.0, only a close can end a stream.
   const isKept = response.shouldKeepAlive && (whole !== undefined || message.httpVersion !== "1.0");
   response.writeHead(reply.status, isKept ? [...headers, "Connection", "keep-alive"] : headers);
@@ -70,21 +70,13 @@ interface WireForm {
   readonly whole?: string | Uint8Array | null;
 }
 
-/** Cached, because many requests can share one reply. */
-const forms = new WeakMap<Reply, WireForm>();
-
 /** Adds Content-Length, so that the body is sent in one piece without chunking. */
 function wireForm(reply: Reply): WireForm {
   const { body } = reply;
   if (body instanceof ReadableStream) return { headers: reply.headers as string[] };
-  let form = forms.get(reply);
-  if (form === undefined) {
-    // Headers are sent in the encoding of a string body, and UTF-8 would corrupt their non-ASCII bytes.
-    const isLatin = typeof body === "string" && reply.headers.some((text) => /[\u0080-\u00ff]/.test(text));
-    const whole = isLatin ? Buffer.from(body) : body;
-    const length = whole === null ? 0 : typeof whole === "string" ? Buffer.byteLength(whole) : whole.length;
-    form = { headers: [...reply.headers, "Content-Length", String(length)], whole };
-    forms.set(reply, form);
-  }
-  return form;
+  // Headers are sent in the encoding of a string body, and UTF-8 would corrupt their non-ASCII bytes.
+  const isLatin = typeof body === "string" && reply.headers.some((text) => /[\u0080-\u00ff]/.test(text));
+  const whole = isLatin ? Buffer.from(body) : body;
+  const length = whole === null ? 0 : typeof whole === "string" ? Buffer.byteLength(whole) : whole.length;
+  return { headers: [...reply.headers, "Content-Length", String(length)], whole };
 }

@@ -5,6 +5,7 @@ import { CONSUL_INDEXES, widerIndexes } from "../../endpoint/consul-indexes.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Shown } from "../../endpoint/wide-reads.ts";
 import type { TurnScheduler } from "../../host/long-work-turns.ts";
+import type { Viewed } from "../../rpc/acl-gate.ts";
 import { answerWeight, BYTES_AN_ANSWER, measuredWeight, weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
@@ -33,7 +34,7 @@ const CROWDED_ANSWERS = 1024;
 /** Stands for every entry of the log. The store does not know it. */
 const LOG_TOPICS = ["log"];
 
-class CachedRead<R> implements SharedRead<R> {
+class CachedRead<R> implements SharedRead<R>, Viewed {
   readonly read: StoreRead<R>;
   readonly encodings = new Map<string, unknown>();
   readonly weight: number;
@@ -42,6 +43,7 @@ class CachedRead<R> implements SharedRead<R> {
   bytes = 0;
   grew: SharedRead<R>["grew"];
   countUse: SharedRead<R>["countUse"];
+  views: Viewed["views"];
   handle: WatchHandle | null = null;
   /** The key under which it is cached. */
   key = "";
