@@ -7,7 +7,6 @@ import { isEndless, type Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
-import { andThen } from "../../../src/util/and-then.ts";
 import { ArrivingBody, endsConnection, isShed, SHED_LINGER_MS } from "./fast-body.ts";
 import type { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
@@ -38,6 +37,7 @@ export interface PlainOptions {
 }
 
 const END_OF_HEAD: Buffer = Buffer.from("\r\n\r\n");
+const NO_BODY: Buffer = Buffer.alloc(0);
 const HEAD_BYTES_MAX = 16 * 1024;
 /** Go accepts this much above its limit on headers. */
 export const HEAD_SLACK_BYTES = 4096;
@@ -316,7 +316,8 @@ export class PlainConnection {
         this.#isBusy = true;
         this.#isAwaited = true;
         if (isPipelined) this.#waiting = bytes.subarray(at);
-        void andThen(answer, (reply) => inBurst(() => this.#answer(reply)));
+        if (answer instanceof Promise) void answer.then(this.#answerInBurst);
+        else this.#answerInBurst(answer);
         return;
       }
       this.#write(answer);
@@ -350,7 +351,7 @@ export class PlainConnection {
     const bodyAt = end + END_OF_HEAD.length;
     if (headers === null) return null;
     const { bodyBytes, values } = headers;
-    const body = bytes.subarray(bodyAt, bodyAt + bodyBytes);
+    const body = bodyBytes === 0 ? NO_BODY : bytes.subarray(bodyAt, bodyAt + bodyBytes);
     if (body.length === bodyBytes) return new PlainRequest(method, target, values, body, this);
     if (bodyBytes <= AWAITED_BYTES_MAX) return body.length === 0 ? "head only" : null;
     const { bodyTimeout } = this.#options;
@@ -389,6 +390,8 @@ export class PlainConnection {
     this.#options.others(socket);
     socket.resume();
   }
+
+  readonly #answerInBurst = (reply: Reply): void => inBurst(() => this.#answer(reply));
 
   /** Writes a reply, then continues with the queued requests. */
   #answer(reply: Reply): void {

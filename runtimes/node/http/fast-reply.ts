@@ -6,6 +6,8 @@ import { LACKS_LATIN1_SHORTCUT } from "../workarounds.ts";
 
 /** A body up to this length is copied into one buffer with the headers. A longer body is written without a copy. */
 const PREPARED_BYTES_MAX = 64 * 1024;
+/** The compressed health of a few instances fits. */
+const SHORT_BYTES_MAX = 1024;
 
 /** The most recently written reply. Blocking queries that wake together get the same reply and share its buffer. */
 const last: { head: Head | null; lastLines: string; bytes: Buffer | null } = { head: null, lastLines: "", bytes: null };
@@ -25,6 +27,7 @@ export function writeReply(socket: Socket, reply: Reply, lastLines: string, sent
   const lines = head.text.slice(sentBytes) + lastLines;
   if (body.length === 0) socket.write(lines, "latin1");
   else if (typeof body === "string" && head.isAscii) socket.write(lines + body, head.encoding);
+  else if (head.shortBody !== null) socket.write(lines + head.shortBody, "latin1");
   else {
     socket.cork();
     socket.write(lines, "latin1");
@@ -62,25 +65,30 @@ interface Head {
   readonly isAscii: boolean;
   /** For a body that is a string. Node copies ASCII as Latin-1, but would measure and convert it as UTF-8. */
   readonly encoding: "latin1" | "utf8";
+  /** A short body of bytes, with a character for each. One write of a text costs less than two corked ones. */
+  readonly shortBody: string | null;
 }
 
 const wholeHeadOf = (reply: Reply): Head => (reply instanceof AgedReply ? agedHeadOf(reply) : formOf(reply, newHeadOf));
 
 /** Reuses the original reply's head, replacing the one value that differs. */
 function agedHeadOf({ origin, at, headers }: AgedReply): Head {
-  const { text, isAscii, encoding } = wholeHeadOf(origin);
+  const head = wholeHeadOf(origin);
+  const { text } = head;
   const line = `\r\n${headers[at - 1]}: `;
   const from = text.indexOf(line) + line.length;
-  return { text: text.slice(0, from) + headers[at] + text.slice(text.indexOf("\r\n", from)), isAscii, encoding };
+  return { ...head, text: text.slice(0, from) + headers[at] + text.slice(text.indexOf("\r\n", from)) };
 }
 
 function newHeadOf(reply: Reply): Head {
   const body = reply.body as Whole;
   const length = body === null ? 0 : typeof body === "string" ? Buffer.byteLength(body) : body.length;
   const encoding = length === body?.length && !LACKS_LATIN1_SHORTCUT ? "latin1" : "utf8";
+  const isShort = body instanceof Uint8Array && length <= SHORT_BYTES_MAX;
+  const shortBody = isShort ? Buffer.from(body.buffer, body.byteOffset, length).toString("latin1") : null;
   const read = headOfRead(reply);
   const text = `${read ?? headOf(reply)}Content-Length: ${length}\r\n`;
-  return { text, isAscii: read !== null || Buffer.byteLength(text) === text.length, encoding };
+  return { text, isAscii: read !== null || Buffer.byteLength(text) === text.length, encoding, shortBody };
 }
 
 const INDEX = "X-Consul-Index";

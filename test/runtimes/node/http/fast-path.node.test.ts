@@ -180,9 +180,10 @@ test("HTTP fast path: a body that follows its head is served without node:http, 
   assert.deepEqual([seen, handedOn], [["body"], [head]]);
 });
 
-test("HTTP fast path: the replies of one turn leave together, after its last request", async () => {
+/** Gives each of these connections a request at once, and lists what happens. */
+function eventsOfRequests(names: readonly string[]): string[] {
   const events: string[] = [];
-  for (const name of ["a", "b"]) {
+  for (const name of names) {
     const write = (_bytes, _encoding, done) => (events.push(`reply ${name}`), done());
     const socket = Object.assign(new Duplex({ read() {}, write }), { setTimeout() {} });
     void new PlainConnection(socket as unknown as Socket, {
@@ -195,8 +196,42 @@ test("HTTP fast path: the replies of one turn leave together, after its last req
     });
     socket.emit("data", Buffer.from(requestBytes("GET", "/")));
   }
+  return events;
+}
+
+test("HTTP fast path: the replies of one turn leave together, after its last request or once there are eight", async () => {
+  const events = eventsOfRequests(["a", "b"]);
+  await Promise.resolve();
+  assert.deepEqual(events, ["request a", "request b"]);
   await setImmediate();
   assert.deepEqual(events, ["request a", "request b", "reply a", "reply b"]);
+  const eight = eventsOfRequests(Array.from({ length: 8 }, (_, n) => String(n)));
+  await Promise.resolve();
+  assert.equal(eight.length, 16);
+});
+
+test("HTTP fast path: each read has its own head and body, however like the previous one it is", async () => {
+  const read = (status: number, index: string, more: string, body: Reply["body"] = "1"): Reply => ({
+    status,
+    headers: ["X-Before", "0", "X-Consul-Index", index, "X-After", more],
+    body,
+  });
+  const replies = [
+    read(200, "1", "a"),
+    read(200, "20", "a", "é"),
+    read(200, "3", "b"),
+    read(404, "3", "b", null),
+    read(404, "é", "b", "é"),
+    read(404, "4", "é", "é"),
+    read(200, "5", "b", Uint8Array.of(1, 0, 0x80, 0xff, 2).subarray(1, 4)),
+  ];
+  const get = requestBytes("GET", "/");
+  const sent = async (listen: typeof listenHttp): Promise<string> => {
+    const left = [...replies];
+    const said = await untilClosed(listen, get.repeat(replies.length - 1) + closing(get), () => left.shift()!);
+    return said.replaceAll(/(?:Date|Keep-Alive): .*\r\n/g, "");
+  };
+  assert.equal(await sent(listenHttp), await sent(listenNodeHttp));
 });
 
 test("HTTP fast path: headers are Latin-1, whatever the body's encoding", async () => {
