@@ -106,7 +106,7 @@ export class HttpApp {
   #handle(request: HttpRequest): Reply | Promise<Reply> {
     if (request.method === "GET") {
       const kept = this.#cache.find(request);
-      if (kept !== null && !ENTERPRISE.some(([, header]) => request.header(header))) {
+      if (kept !== null && !hasEnterpriseHeader(request)) {
         const isCurrent = this.#agent.route.isCurrent(kept.consistency, kept.shared.rights);
         if (isCurrent === true) return this.#again(kept, request);
         if (isCurrent !== false)
@@ -317,6 +317,7 @@ const plainText = (status: number, body: string): Reply => ({
 
 /** Refuses namespaces and partitions explicitly, instead of ignoring them. */
 function refuseEnterprise(context: Context): void {
+  if (context.query.text === "" && !hasEnterpriseHeader(context.request)) return;
   for (const [name, header, what] of ENTERPRISE) {
     if (context.request.header(header) !== null && context.request.header(header) !== "")
       throw new OperationalError(
@@ -334,6 +335,7 @@ const ENTERPRISE = [
   ["ns", "x-consul-namespace", "Namespaces"],
   ["partition", "x-consul-partition", "Partitions"],
 ] as const;
+const hasEnterpriseHeader = (request: HttpRequest): boolean => ENTERPRISE.some((each) => request.header(each[1]));
 const CANONICAL: Record<string, string> = {
   "x-consul-namespace": "X-Consul-Namespace",
   "x-consul-partition": "X-Consul-Partition",

@@ -208,6 +208,33 @@ export class Context implements Origin {
     encoding: Encoding<R>,
     options: HandlerReadOptions = {},
   ): Reply | Promise<Reply> {
+    const direct = endpoint.readsOneRow?.(args) === true ? this.#readDirectly(endpoint, args, encoding, options) : null;
+    return direct ?? this.#readByRoute(endpoint, args, encoding, options);
+  }
+
+  /** Answers a plain read of a rarely read row from this server's store, and keeps nothing. Null for any other. */
+  #readDirectly<A, R>(
+    endpoint: QueryEndpoint<A, R>,
+    args: A,
+    encoding: Encoding<R>,
+    options: HandlerReadOptions,
+  ): Reply | null {
+    const { route, role } = this.agent as Agent;
+    if (this.query.text !== "" || this.target !== route || !role.server) return null;
+    const asked = this.queryOptions();
+    const answer = asked.consistency === "default" && role.server.reads.oneRow(newRequest(endpoint, args, this, asked));
+    if (!answer || isTooLarge(this, answer.shared.read.value)) return null;
+    route.reused(answer.shared);
+    const headers = answerHeaders(this, answer, "default", options.effectiveConsistency ?? false);
+    return encoding.encode(answer.shared.read.value, headers);
+  }
+
+  #readByRoute<A, R>(
+    endpoint: QueryEndpoint<A, R>,
+    args: A,
+    encoding: Encoding<R>,
+    options: HandlerReadOptions,
+  ): Reply | Promise<Reply> {
     const paged = (asked: QueryOptions): QueryOptions =>
       asked.cache === undefined && endpoint.list === encoding.list ? { ...asked, takesRest: true } : asked;
     return this.readFrom((asked) => this.ask(endpoint, args, paged(asked)), encoding, options);
@@ -444,8 +471,8 @@ function answerHeaders(c: Context, answer: Answer<unknown>, consistency: Consist
     String(Math.round(answer.lastContactMs)),
     "X-Consul-Query-Backend",
     "blocking-query",
-    ...c.filterHeaders(answer.shared),
   ];
+  if (answer.shared.isFiltered === true) headers.push(...c.filterHeaders(answer.shared));
   if (effective) headers.push("X-Consul-Effective-Consistency", consistency === "default" ? "leader" : consistency);
   return headers;
 }

@@ -206,8 +206,8 @@ const JSON_HEADERS: readonly string[] = ["Content-Type", JSON_TYPE, ...POLICY];
 export const dresser: (added: readonly string[], deniesByDefault: boolean) => (plain: Reply) => Reply =
   (added, deniesByDefault) => (plain) => {
     const headers = plain.headers.concat(added);
-    for (let at = 0; deniesByDefault && at < plain.headers.length; at += 2)
-      if (headers[at] === DEFAULT_POLICY) headers[at + 1] = "deny";
+    if (deniesByDefault)
+      for (let at = 0; at < plain.headers.length; at += 2) if (headers[at] === DEFAULT_POLICY) headers[at + 1] = "deny";
     return withHeaders(plain, headers);
   };
 

@@ -134,6 +134,18 @@ export class Gate {
     );
   }
 
+  /**
+   * Runs a query on a store in memory, without a cache or a view. Null unless the token's rights are at hand, allow the
+   * query and hide nothing of its answer. All other cases are left to `read`.
+   */
+  readWhole<A, R>(request: QueryRequest<A, R>, state: StateStore): StoreRead<R> | null {
+    const { endpoint, args } = request;
+    const rights = this.peek(this.effective(request, state).token);
+    if (rights === null || missingNeed(request, rights, state) !== undefined) return null;
+    const read = endpoint.run(state, args);
+    return endpoint.visible(read.value, rights, args, state) === read.value ? read : null;
+  }
+
   #view<A, R>(request: QueryRequest<A, R>, rights: Rights, state: StateStore, cache: QueryRunner): SharedRead<R> {
     const { endpoint, args } = request;
     const wide = endpoint.wide === undefined ? null : (cache.wide?.(state, request, rights) ?? null);

@@ -2,7 +2,8 @@
 // request, like the doorkeeper of TinyLFU (https://arxiv.org/abs/1512.00727).
 import { fnv1a32 } from "./fnv.ts";
 
-const SLOT_BITS = 12;
+/** Of random requests for 100,000 keys, one in 200 then counts as repeated. */
+const SLOT_BITS = 9;
 
 export class RecentKeys {
   readonly #hashes = new Int32Array(1 << SLOT_BITS);

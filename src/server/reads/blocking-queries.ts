@@ -6,7 +6,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
 import { type Job, WorkQueue } from "../../host/work-queue.ts";
 import { answerWeight, weightOfRows } from "../../rpc/answer-weight.ts";
-import { type Answer, asReplaced, decidingIndex, type SharedRead } from "../../rpc/answer.ts";
+import { type Answer, asReplaced, decidingIndex, type SharedRead, unshared } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import type { Gate, QueryRunner } from "../../rpc/acl-gate.ts";
 import { failsIfGone, onGoneOf, type QueryRequest } from "../../rpc/request.ts";
@@ -83,6 +83,15 @@ export class Blocking {
       const limitMs = isForeign ? Math.min(waitMs, FOREIGN_INDEX_WAIT_MS) : waitMs;
       new BlockedQuery(this.#room, request, limitMs, resolve, reject).wait(shared);
     });
+  }
+
+  /** Answers a query for one row now, for this request alone. Null if it is left to `query`. */
+  oneRow<A, R>(request: QueryRequest<A, R>): SharedRead<R> | null {
+    const { cache, gate, state } = this.#room.host;
+    const { endpoint, args } = request;
+    if (state.isClosed || !cache.passesOver(state, endpoint, args)) return null;
+    const read = gate.readWhole(request, state);
+    return read && cache.asConsul(state, endpoint.name, args, unshared(read));
   }
 
   /** Fails all queries that need a leader with `not-leader`, so that the route retries them. */

@@ -176,10 +176,20 @@ export class ReadCache {
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
     const read = endpoint.run(state, args);
-    // Caching a row costs more than reading it from memory, and a scan of many keys would evict the useful answers.
-    const isCheap = !state.isStored && endpoint.readsOneRow?.(args) === true;
-    if (isCheap && this.#kept.size > CROWDED_ANSWERS && !this.#recent.repeats(key)) return unshared(read);
+    if (this.#isNotWorthKeeping(state, endpoint, args, key)) return unshared(read);
     return this.#keep(key, new CachedRead(read, this.#weigh(read.value), key));
+  }
+
+  /** True if `run` would neither find this answer nor keep it. That counts as a request for it. */
+  passesOver<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): boolean {
+    const key = endpoint.key(args);
+    return key !== null && this.#isNotWorthKeeping(state, endpoint, args, key) && this.#kept.get(key) === undefined;
+  }
+
+  /** Caching a row costs more than reading it from memory, and a scan of many keys would evict the useful answers. */
+  #isNotWorthKeeping<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A, key: string): boolean {
+    const isCheap = !state.isStored && endpoint.readsOneRow?.(args) === true;
+    return isCheap && this.#kept.size > CROWDED_ANSWERS && !this.#recent.repeats(key);
   }
 
   /** Like `run`, for one token's rights and without doing the work yet. Null if the query is small enough for `run`. */

@@ -121,6 +121,16 @@ export class Reads implements ServerPart {
   }
 
   /**
+   * The direct path for a default read of one row, with Consul's index. Null unless this server can answer it at once,
+   * and no cache would be of use. The caller then takes the ordinary path, which also makes all refusals.
+   */
+  oneRow<A, R>(request: QueryRequest<A, R>): Answer<R> | null {
+    const { server, blocking } = this.#host;
+    const shared = server.readable && server.aclDuties.settingUp === null ? blocking.oneRow(request) : null;
+    return shared && this.#answer(shared);
+  }
+
+  /**
    * Runs a request after a quorum has confirmed that this server still leads.
    * @throws OperationalError `not-leader` or `no-leader` otherwise. The request has not run then.
    */
