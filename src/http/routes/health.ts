@@ -11,7 +11,7 @@ import {
 import type { InstanceHealth } from "../../state/reads/results.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { HealthCheck } from "../../types/records.ts";
-import { stringifyJson, stringifyWithoutBytes } from "../../util/json.ts";
+import { stringifyWithoutBytes } from "../../util/json.ts";
 import type { Context } from "../handler-context.ts";
 import { jsonEncoding } from "../json-encoding.ts";
 import { merging, narrowingOf, serviceArgs } from "../filter-params.ts";
@@ -109,5 +109,5 @@ function passingOf(c: Context): boolean {
 const checks = jsonEncoding<readonly HealthCheck[]>("checks", stringifyWithoutBytes);
 
 const rows = jsonEncoding<readonly InstanceHealth[]>("health", (value, pretty) =>
-  stringifyJson(value.map(healthShape), pretty),
+  stringifyWithoutBytes(value.map(healthShape), pretty),
 );
