@@ -11,7 +11,7 @@ import { pathOf } from "./keys.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "an earlier value comes back as a lasting one" }>;
 
-type OldEntry = Omit<KeyEntry, "Value"> & { Value?: string | null; Withheld?: string; Size?: number };
+type OldEntry = Omit<KeyEntry, "Value"> & { Value?: string | null; Withheld?: string; Skipped?: true; Size?: number };
 
 export interface EarlierValue {
   readonly entry: OldEntry;

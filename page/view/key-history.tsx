@@ -17,6 +17,7 @@ const REFRESH_MS = 600_000;
 
 const WITHHELD: Record<string, string> = {
   forgotten: "This value was erased from the history or never recorded, so it cannot be restored.",
+  skipped: "This value lasted only seconds in a flood of large values, so the history skipped it.",
   secret: "This value is hidden, because it looks like a secret. Restore it with “proconsul undo kv”.",
   permission: "This value is hidden, because your token may not write the key.",
   size: "This value is too large to show here.",
@@ -80,7 +81,7 @@ export function KeyHistory({
 }
 
 function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: KeyEntry | undefined }) {
-  const { Value = null, Flags, Withheld, Size } = of.entry;
+  const { Value = null, Flags, Withheld, Skipped, Size } = of.entry;
   const start = textOf(Value)?.slice(0, 400).replace(/\s+/g, " ");
   // The start of a long value says little, so it is shown as what a restore would change.
   const lines = useMemo(() => {
@@ -93,7 +94,7 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
     <>
       <div class={lines.length > 0 ? "" : "preview"}>
         {Withheld ? (
-          <p class="dim">{WITHHELD[Withheld]}</p>
+          <p class="dim">{WITHHELD[Skipped ? "skipped" : Withheld]}</p>
         ) : lines.length > 0 ? (
           <Secret name={name} text={lines.map(({ text }) => text).join("\n")}>
             <Diff lines={lines.map(({ sign, text }) => ({ sign, text: firstLine(text) }))} most={6} />

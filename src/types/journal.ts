@@ -37,7 +37,7 @@ export interface JournalRow {
   By?: JournalAuthor;
   Kind: JournalKind;
   Key: string;
-  /** Null if the record was created. */
+  /** Null if the record was created. A key's value that the journal skipped in a flood has `Withheld` and `Skipped`. */
   Before: Record<string, unknown> | null;
   /** Null if the record was deleted. */
   After: Record<string, unknown> | null;

@@ -29,6 +29,8 @@ await loadAllLazy();
 export interface TestAgentOptions {
   /** In place of all that the product has. */
   features?: readonly Feature[];
+  /** In place of `createAgent`, such as that of a release. */
+  maker?: typeof createAgent;
   /** The keys of a configuration file, such as `{ http_config: { block_endpoints: ["/v1/agent"] } }`. */
   settings?: Record<string, unknown>;
   /** The arguments after `agent`. The default is `-dev`. */
@@ -222,8 +224,8 @@ export async function startTestAgent(options: TestAgentOptions = {}): Promise<Te
       if (options.mayStop !== true) throw new Error(`the agent stopped by itself with ${exitCode}`);
     },
   };
-  const { features } = options;
-  const running = await (features ? startAgent(given, { pools: poolConstructors, features }) : createAgent(given));
+  const { features, maker = createAgent } = options;
+  const running = await (features ? startAgent(given, { pools: poolConstructors, features }) : maker(given));
   platform.wake = () => running.wake();
   running.wake();
   await settle();

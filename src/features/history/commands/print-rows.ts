@@ -58,11 +58,12 @@ const valueIn = (side: Side): Uint8Array => Uint8Array.fromBase64((side["Value"]
 
 const sizeText = (side: Side): string =>
   side["Withheld"] === "forgotten"
-    ? "value not kept"
+    ? `value ${side["Skipped"] ? "skipped" : "not kept"}`
     : `${(side["Size"] as number | undefined) ?? valueIn(side).length} B`;
 
 function valueChange(before: Side, after: Side): string {
-  if (after["Withheld"] === "forgotten") return "changed, value not kept";
+  if (before["Skipped"]) return "changed in a flood, old value skipped";
+  if (after["Withheld"] === "forgotten" && !after["Skipped"]) return "changed, value not kept";
   const sizes = `${sizeText(before)} → ${sizeText(after)}`;
   if (before["Withheld"] || after["Withheld"]) return `${sizes}, not shown`;
   if (before["Value"] === after["Value"]) return "";

@@ -5,7 +5,8 @@ import type { Author } from "../../../state/command.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { LARGE_BYTES, type Pieces } from "../../../util/pieces.ts";
-import { OmittedValue } from "./later-values.ts";
+import { isForgotten } from "./kept-records.ts";
+import { leftOutBytes, OmittedValue } from "./later-values.ts";
 import type { JournalEntry, JournalHead, KeptChange } from "./rows.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "stored after a row's two sides, which never have one" }>;
@@ -148,5 +149,9 @@ export function readEntry(
   const by = (body.read() ?? undefined) as Author | undefined;
   const record = (): object | null => (table === "kv" ? readKey(body, key) : (body.read() as object | null));
   const entry = { index, atMs, by, table, key, before: record(), after: record() };
-  return table === "kv" && !body.done ? { ...entry, expiresAtMs: body.read() as number } : entry;
+  if (table !== "kv") return entry;
+  if (!body.done) return { ...entry, expiresAtMs: body.read() as number };
+  // A row that loses its old value for any other reason also loses the size of the new one.
+  const lacksOnlyOld = entry.before !== null && isForgotten(entry.before as KVEntry) && leftOutBytes(entry) > 0;
+  return lacksOnlyOld ? { ...entry, before: { ...entry.before, Skipped: true } } : entry;
 }

@@ -8,6 +8,7 @@ import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Chunks } from "../../../util/chunks.ts";
 import { STORED_ONCE_FORMAT } from "../../../version.ts";
+import { BriefValues } from "./brief-values.ts";
 import { JournalFiles } from "./segment-files.ts";
 import { heldBytesMax, type JournalHost, pause } from "./host.ts";
 import { jumpEvent, RESTORE_EVENT } from "./kept-records.ts";
@@ -58,6 +59,7 @@ export class Journal {
   readonly #filler: () => GapFiller | null;
   #tail: JournalTail;
   readonly #thinner: Thinner;
+  readonly #brief: BriefValues;
   readonly #isStored: boolean;
   readonly #tailBytes: number;
   readonly #writeBytes: number;
@@ -73,6 +75,7 @@ export class Journal {
     this.#filler = filler;
     this.files = new JournalFiles(host, { lost: () => filler()?.search(), diskFull: () => this.giveWay() });
     this.#thinner = new Thinner(host, this.files, state);
+    this.#brief = new BriefValues(host.log);
     this.scrubber = new Scrubber(host, this.files);
     this.#tail = this.#newTail(platform.tables?.table("journal"));
     this.#isStored = platform.tables !== undefined;
@@ -112,6 +115,7 @@ export class Journal {
   restart(): void {
     this.#filler()?.setAside(this.files.chain(this.mark.from));
     this.#tail.restart(this.#boundary(this.#host.platform.wall()));
+    this.#brief.forgetAges();
     this.#thinner.mayStartAt(this.mark.from.index);
     this.#filler()?.search();
   }
@@ -132,7 +136,7 @@ export class Journal {
       const kept = withoutInterimValues(changes);
       if (kept.length > CHANGES_AT_ONCE && !this.#isStored && forget === undefined && !kept.every(isOfExpiringKey))
         return this.#recordInTurns(kept, this.#boundary(atMs), by, bytesMax);
-      for (const change of kept) tail.change(index, atMs, by, change, bytesMax);
+      for (const change of kept) tail.change(index, atMs, by, change, bytesMax, this.#brief);
       if (forget !== undefined) {
         tail.forget(index, atMs, by, forget);
         // If this entry is being replayed, so were those with the forgotten values.
@@ -236,6 +240,7 @@ export class Journal {
     const source = this.#restoreContent(storeDifference(replaced, this.#state()), from.index, to, by ?? "restore");
     this.files.add({ from: { ...from, atMs: Math.min(from.atMs, atMs) }, to, bytes: 0, forgets: [], source });
     this.#tail.restart(to);
+    this.#brief.forgetAges();
     const view = replaced.snapshot();
     void this.files.save();
     this.files

@@ -33,6 +33,9 @@ export function withoutValues<C extends KeptChange>(change: C): C {
 /** True if the journal no longer has this entry's value. */
 export const isForgotten = (entry: KVEntry): boolean => (entry.Value as Uint8Array | null) === null;
 
+/** True if it never had it, because the value was brief: see brief-values.ts. The API shows the field. */
+export const isSkipped = (entry: KVEntry): boolean => "Skipped" in entry;
+
 /** The row that records a `history forget`. */
 export function forgetEvent({ key, recurse }: KeyRange): KeptChange {
   return { table: "forget", key, before: null, after: { Key: key, Recurse: recurse } };

@@ -2,9 +2,10 @@
 // file needs only newer ones, and the oldest can be deleted.
 import type { OrderedMapSnapshot } from "../../../state/storage/ordered-map.ts";
 import type { KVEntry } from "../../../types/records.ts";
+import { isSkipped } from "./kept-records.ts";
 import type { JournalEntry, JournalView, KeptChange } from "./rows.ts";
 
-/** Up to this size, a row has its new value. Streams show no larger one, so they never look one up. */
+/** Up to this size, a row has its new value, except in a flood. Streams never look one up. */
 export const OWN_VALUE_BYTES_MAX = 4096;
 
 /** Stands for such a value. */
@@ -25,9 +26,15 @@ export function leftOutBytes({ after }: KeptChange): number {
 /** A change to a key, without its new value if that is large. */
 export function withoutLaterValue(change: KeptChange): KeptChange {
   const after = change.after as KVEntry | null;
-  if (after === null || after.Value.length <= OWN_VALUE_BYTES_MAX) return change;
-  return { ...change, after: { ...after, Value: new OmittedValue(after.Value.length) } };
+  return after === null || after.Value.length <= OWN_VALUE_BYTES_MAX ? change : { ...change, after: sizeOnly(after) };
 }
+
+/** A change that replaces a brief value. It skips that one, and leaves out the new one whatever its size. */
+export function withoutEither({ table, key, before, after }: KeptChange): KeptChange {
+  return { table, key, before: { ...before, Value: null }, after: sizeOnly(after as KVEntry) };
+}
+
+const sizeOnly = (entry: KVEntry): object => ({ ...entry, Value: new OmittedValue(entry.Value.length) });
 
 /**
  * Completes rows that leave out their new value. One that the journal no longer has counts as forgotten.
@@ -40,7 +47,7 @@ export async function withLaterValues(
   rows: readonly JournalEntry[],
 ): Promise<JournalEntry[]> {
   if (rows.length === 0) return [];
-  const values = new Map<JournalEntry, Uint8Array>();
+  const values = new Map<JournalEntry, KVEntry>();
   /** Each key's rows that the scan has not reached, oldest first. */
   const waiting = new Map(rows.map(({ key }) => [key, [] as JournalEntry[]]));
   for (const row of rows.toReversed()) waiting.get(row.key)!.push(row);
@@ -62,17 +69,18 @@ export async function withLaterValues(
       if (index === ofKey.at(-1)?.index && isAfterOf(ofKey.at(-1), entry.after as KVEntry | null)) {
         const row = ofKey.pop()!;
         const found = later.get(key);
-        if (isAfterOf(row, found)) values.set(row, found!.Value);
+        if (isAfterOf(row, found)) values.set(row, found!);
       }
       keep(key, entry.before as KVEntry | null);
       return true;
     },
   });
-  return rows.map((row) => ({ ...row, after: { ...row.after, Value: values.get(row) ?? null } }));
+  return rows.map((row) => ({ ...row, after: values.get(row) ?? { ...row.after, Value: null } }));
 }
 
-/** False if rows between the two were dropped, or if the entry has lost its value. */
+/** False if rows between the two were dropped, or if the entry has lost its value. A skipped one never had it. */
 function isAfterOf(row: JournalEntry | undefined, entry: KVEntry | null | undefined): boolean {
   const after = row?.after as KVEntry | undefined;
-  return after !== undefined && entry?.ModifyIndex === after.ModifyIndex && entry.Value?.length === after.Value.length;
+  if (after === undefined || entry?.ModifyIndex !== after.ModifyIndex) return false;
+  return isSkipped(entry) || entry.Value?.length === after.Value.length;
 }

@@ -23,6 +23,7 @@ import { type PastRead, pastReadOf } from "../endpoints/past-queries.ts";
 import type { SearchEndpoint } from "../endpoints/journal-query.ts";
 import { heldBytesMax, type JournalHost, pause, turnRows } from "./host.ts";
 import type { Journal } from "./journal.ts";
+import { isSkipped } from "./kept-records.ts";
 import { EntryReads } from "./old-entries.ts";
 import { PastStore } from "./past-store.ts";
 import { beforeJournal, JOURNAL_TOPICS, type JournalView, notKept } from "./rows.ts";
@@ -188,10 +189,12 @@ export class PastReads {
     const index = Math.max(1, past.lastIndex);
     const { rights = ALL_RIGHTS, work } = shared;
     const [forgotten] = hasValues ? yield* filtered(past.forgotten, (key) => seesKey(rights, key)) : [];
-    if (forgotten !== undefined)
-      throw notKept(
-        `The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: it was forgotten, excluded, part of a very large write, or a large value that gave way in a full journal`,
-      );
+    if (forgotten !== undefined) {
+      const why = isSkipped(past.kvGet(forgotten).value!)
+        ? "it was skipped, because it lasted only seconds in a flood of large values. The key's history shows which values were kept"
+        : "it was forgotten, excluded, part of a very large write, or a large value that gave way in a full journal";
+      throw notKept(`The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: ${why}`);
+    }
     if (hasValues && this.#guardsOldValues(rights)) yield* this.#refuseOldValues(past, rights);
     if (work !== undefined) yield* work.join();
     if (this.#guardsOldValues(rights)) entries?.guard(rights);

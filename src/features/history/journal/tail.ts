@@ -7,8 +7,9 @@ import type { RowChange } from "../../../state/table-descriptor.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { joined } from "../../../util/pieces.ts";
 import { type JournalBlock, BlockWriter } from "./block.ts";
+import type { BriefValues } from "./brief-values.ts";
 import { forgetEvent, keptChange, withoutValues } from "./kept-records.ts";
-import { withoutLaterValue } from "./later-values.ts";
+import { withoutEither, withoutLaterValue } from "./later-values.ts";
 import type { KeptChange } from "./rows.ts";
 import type { Boundary, Forgetting, SegmentContent, Skipped } from "./segment.ts";
 
@@ -74,14 +75,24 @@ export class JournalTail {
     this.#table?.clear();
   }
 
-  /** Adds a change to the store, unless the journal leaves it out. Values that would exceed `bytesMax` are not kept. */
-  change(index: number, atMs: number, by: Author | undefined, change: KeptChange, bytesMax: number): void {
+  /**
+   * Adds a change to the store, unless the journal leaves it out. Values that would exceed `bytesMax` are not kept.
+   * @param brief without it, no value is skipped for its short life.
+   */
+  change(
+    index: number,
+    atMs: number,
+    by: Author | undefined,
+    change: KeptChange,
+    bytesMax: number,
+    brief?: BriefValues,
+  ): void {
     let kept = keptChange(change);
-    if (kept?.table === "kv") kept = this.#keptKey(index, kept, bytesMax);
+    if (kept?.table === "kv") kept = this.#keptKey(index, atMs, kept, bytesMax, brief);
     if (kept !== null) this.add(index, atMs, by, kept);
   }
 
-  #keptKey(index: number, change: KeptChange, bytesMax: number): KeptChange | null {
+  #keptKey(index: number, atMs: number, change: KeptChange, bytesMax: number, brief?: BriefValues): KeptChange | null {
     const { key, before, after } = change as RowChange<KVEntry>;
     const { bytes } = this;
     if (bytes > bytesMax + NAMES_BYTES_MAX) return this.#skip("", index);
@@ -92,7 +103,9 @@ export class JournalTail {
         ? this.#skip(prefix, index)
         : withoutValues(change);
     }
-    const kept = this.#storesOnce() ? withoutLaterValue(change) : change;
+    const storesOnce = this.#storesOnce();
+    if (storesOnce && brief?.skips(index, atMs, change as RowChange<KVEntry>) === true) return withoutEither(change);
+    const kept = storesOnce ? withoutLaterValue(change) : change;
     const newBytes = kept === change ? (after?.Value.length ?? 0) : 0;
     return bytes + (before?.Value.length ?? 0) + newBytes > bytesMax ? withoutValues(change) : kept;
   }
