@@ -53,15 +53,18 @@ for (const [where, optionsOf, seed] of [
       const source = {
         present: state,
         journal: journal.view(0),
+        replacedUntil: journal.replacedUntil,
         bytesMax: Infinity,
         sliceRecords: 7,
         pause: async () => {},
       };
-      assert.equal(
-        contents(await PastStore.build(source, index, { keys: [{ key: "", recurse: true }], tables: true })),
-        wanted,
-        `index ${index}`,
-      );
+      const whole = await PastStore.build(source, index, { keys: [{ key: "", recurse: true }], tables: true });
+      assert.equal(contents(whole), wanted, `index ${index}`);
+      // A read of one key searches fewer rows.
+      for (const key of index % 4 === 0 ? new Set([whole, state].flatMap((each) => each.kvKeys("", "").value)) : []) {
+        const one = await PastStore.build(source, index, { keys: [{ key, recurse: false }], tables: false });
+        assert.deepEqual(one.kvGet(key).value, whole.kvGet(key).value, `${key} at index ${index}`);
+      }
     }
     await agent.stop();
   });

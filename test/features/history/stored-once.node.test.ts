@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyFilterOf, mayHave } from "../../../src/features/history/journal/key-filter.ts";
+import { JournalFiles } from "../../../src/features/history/journal/segment-files.ts";
 import { manage } from "../../agent/acl/fixture.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
 import { disk, history, onTables, put, stored, valueAt } from "./journal-fixture.ts";
@@ -77,7 +78,8 @@ test("a read of one key opens only the files that have it", async (t) => {
     await put(agent, file === 10 ? "mine" : `other/${file}`, "new");
     await flush(agent);
   }
-  assert.equal(await valueAt(agent, "mine", index), "old");
+  // The first search loads each file's filter.
+  await history(agent, "/kv/mine");
   const read = t.mock.method(options.blobs, "read");
   assert.equal(await valueAt(agent, "mine", index), "old");
   assert.equal(read.mock.callCount(), 2);
@@ -86,8 +88,44 @@ test("a read of one key opens only the files that have it", async (t) => {
   await agent.stop();
 });
 
+for (const optionsOf of [disk, onTables])
+  test(`${optionsOf.name}: a read of unchanged keys opens no file, and looks at no row`, async (t) => {
+    const options = { ...optionsOf(), config: {} };
+    const agent = await startTestAgent(options);
+    await put(agent, "mine/deleted", "old");
+    await manage(agent, "DELETE", "kv/mine/deleted");
+    const index = await put(agent, "mine/k", "old");
+    for (let key = 0; key < 12; key++) {
+      for (const name of ["a", "b"]) await put(agent, `other/${key}`, large(name, 100_000));
+      if (optionsOf === disk && key % 4 === 0) await flush(agent);
+    }
+    await agent.agent.server.store.recorder.maintain();
+    const opened = t.mock.method(JournalFiles.prototype, "read");
+    assert.deepEqual(
+      [await valueAt(agent, "mine/k", index), await valueAt(agent, "mine/deleted", index)],
+      ["old", 404],
+    );
+    if (optionsOf === disk) assert.equal((await manage(agent, "GET", `kv/mine/?recurse&at=${index}`)).json().length, 1);
+    assert.equal(opened.mock.callCount(), 0);
+    assert.equal(await valueAt(agent, "other/11", index), 404);
+    assert.ok(opened.mock.callCount() > 0);
+    await agent.stop();
+  });
+
+test("a key that a restore has brought back is not taken for unchanged", async () => {
+  const agent = await startTestAgent();
+  await put(agent, "k", "saved");
+  const { bytes } = await manage(agent, "GET", "snapshot");
+  await put(agent, "new", "later");
+  const index = await put(agent, "k", "later");
+  await manage(agent, "PUT", "snapshot", bytes);
+  assert.deepEqual([await valueAt(agent, "k", index), await valueAt(agent, "new", index)], ["later", "later"]);
+  await agent.stop();
+});
+
 test("the filter of keys has every key, few others, and a fixed form", () => {
-  const filterOf = (...keys: string[]) => keyFilterOf(keys.map((key) => ({ table: "kv", key, index: 1, atMs: 0 })))!;
+  const filterOf = (...keys: string[]) =>
+    keyFilterOf(keys.map((key) => ({ table: "kv", key, index: 1, atMs: 0 })))!;
   const keys = Array.from({ length: 20_000 }, (_, at) => `app/${at}`);
   const filter = filterOf(...keys.slice(0, 10_000));
   assert.ok(keys.slice(0, 10_000).every((key) => mayHave(filter, key)));

@@ -63,6 +63,7 @@ export class Journal {
   readonly #isStored: boolean;
   readonly #tailBytes: number;
   readonly #writeBytes: number;
+  #replacedUntil = 0;
   #maintenance: Promise<void> = Promise.resolve();
   #isMaintenanceQueued = false;
   #timer: Timer | null = null;
@@ -88,6 +89,11 @@ export class Journal {
     return this.#tail.mark;
   }
 
+  /** No restore came after this index. Before this run began, one may have come at any. */
+  get replacedUntil(): number {
+    return this.#replacedUntil;
+  }
+
   /** True while other servers may still supply older segments. */
   get isSearching(): boolean {
     return this.#filler()?.isSearching === true;
@@ -101,6 +107,7 @@ export class Journal {
   start(saved?: TailMark): void {
     if (saved !== undefined && this.isOn) this.#tail.mark = saved;
     else this.restart();
+    this.#noteOtherStore();
     // A sleeping agent starts often, so it looks after its files only when it writes one.
     if (!this.#isStored) this.#scheduleMaintenance();
     if (!this.#isStored || (saved !== undefined && !this.isOn)) void this.maintain();
@@ -115,9 +122,15 @@ export class Journal {
   restart(): void {
     this.#filler()?.setAside(this.files.chain(this.mark.from));
     this.#tail.restart(this.#boundary(this.#host.platform.wall()));
-    this.#brief.forgetAges();
+    this.#noteOtherStore();
     this.#thinner.mayStartAt(this.mark.from.index);
     this.#filler()?.search();
+  }
+
+  /** The tail begins at a store whose keys may have come from elsewhere, with indexes that tell nothing. */
+  #noteOtherStore(): void {
+    this.#replacedUntil = this.mark.from.index;
+    this.#brief.forgetAges();
   }
 
   /** Records a command that was just applied. Never throws. */
@@ -240,7 +253,7 @@ export class Journal {
     const source = this.#restoreContent(storeDifference(replaced, this.#state()), from.index, to, by ?? "restore");
     this.files.add({ from: { ...from, atMs: Math.min(from.atMs, atMs) }, to, bytes: 0, forgets: [], source });
     this.#tail.restart(to);
-    this.#brief.forgetAges();
+    this.#noteOtherStore();
     const view = replaced.snapshot();
     void this.files.save();
     this.files

@@ -240,6 +240,7 @@ export class PastReads {
       {
         present: server.state,
         journal,
+        replacedUntil: this.#journal.replacedUntil,
         bytesMax: heldBytesMax(host),
         sliceRecords: Math.ceil(turnRows(host) / INSERT_ROWS),
         pause: () => pause(host).then(check),

@@ -8,6 +8,8 @@ import { keysOf, type OrderedMapSnapshot } from "../../../state/storage/ordered-
 import type { StoreRead } from "../../../state/reads/results.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import { StateStore } from "../../../state/store.ts";
+import { MIGRATION_TOPIC } from "../../../state/tables/migration.ts";
+import { kvPrefixTopic, kvTopic } from "../../../state/topic.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { HealthCheck, KVEntry } from "../../../types/records.ts";
@@ -49,6 +51,8 @@ export interface PastScope {
 export interface PastSource {
   readonly present: StateStore;
   readonly journal: JournalView;
+  /** No restore came after this index. */
+  readonly replacedUntil: number;
   /** The limit for the encoded size of the records that differ from the present. */
   readonly bytesMax: number;
   /** Records to insert between two pauses. */
@@ -91,10 +95,11 @@ export class PastStore extends StateStore {
       ...scope.keys.map(({ key, recurse }) => ["kv", keys.scan(key, recurse ? prefixEnd(key) : `${key}\0`)] as const),
     ];
     const expiring = present.kvExpiringCount;
+    const until = lastChangeIn(source, scope);
     const past = new PastStore();
     past.appliedIndex = index;
     past.tables.formatVersion = present.formatVersion;
-    const old = await oldRecords(source, index, scope, past.unknown);
+    const old = await oldRecords(source, index, until, scope, past.unknown);
     const replaced: NonNullable<ReturnType<OldRecords["get"]>> = old.get("kv") ?? new Map();
     // On storage nothing pauses, and copies would take memory.
     let count = 0;
@@ -179,10 +184,21 @@ function overlaid(old: Keys, { keys: present, replaced, hasExpiring }: Beneath):
 const noTable = (name: string): OperationalError =>
   new OperationalError("invalid-request", `This read cannot take ?at=, because it needs the table "${name}"`);
 
-/** Takes back the changes after `index`, newest first, so that the oldest `before` of each record remains. */
+/** No row above this index concerns the scope, so a read of unchanged keys needs no row at all. */
+function lastChangeIn({ present, replacedUntil }: PastSource, { keys, tables }: PastScope): number {
+  // On storage, finding the index of a folder may take billed reads.
+  if (tables || present.isFrozen || (present.isStored && keys.some(({ recurse }) => recurse))) return present.lastIndex;
+  const topics = keys.map(({ key, recurse }) => (recurse ? kvPrefixTopic(key) : kvTopic(key)));
+  // Like a restore, a migration brings keys with indexes from elsewhere. It copies them only while the store is frozen.
+  if (present.migration !== null) topics.push(MIGRATION_TOPIC);
+  return Math.max(replacedUntil, ...topics.map((topic) => present.topicIndex(topic)));
+}
+
+/** Takes back the changes from `until` down to `index`, so that the oldest `before` of each record remains. */
 async function oldRecords(
   { journal, bytesMax }: PastSource,
   index: number,
+  until: number,
   scope: PastScope,
   unknown: KeyRange[],
 ): Promise<OldRecords> {
@@ -195,7 +211,7 @@ async function oldRecords(
       : scope.tables && PAST_TABLES.includes(table as TableName);
   await journal.scan({
     after: index,
-    until: journal.index,
+    until,
     keys: scope.tables || scope.keys.some(({ recurse }) => recurse) ? undefined : scope.keys.map(({ key }) => key),
     wants({ table, key, index: rowIndex }) {
       // The index just below a write always means the state before it, even if that index was skipped.
