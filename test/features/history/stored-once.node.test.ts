@@ -1,7 +1,7 @@
 // The journal stores a large value once, and a read of one key opens only the files that have it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyFilterOf, mayHave } from "../../../src/features/history/journal/key-filter.ts";
+import { mayHave, rowKeysOf } from "../../../src/features/history/journal/key-filter.ts";
 import { JournalFiles } from "../../../src/features/history/journal/segment-files.ts";
 import { manage } from "../../agent/acl/fixture.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
@@ -125,11 +125,11 @@ test("a key that a restore has brought back is not taken for unchanged", async (
 
 test("the filter of keys has every key, few others, and a fixed form", () => {
   const filterOf = (...keys: string[]) =>
-    keyFilterOf(keys.map((key) => ({ table: "kv", key, index: 1, atMs: 0 })))!;
+    rowKeysOf(keys.map((key) => ({ table: "kv", key, index: 1, atMs: 0 }))).filter()!;
   const keys = Array.from({ length: 20_000 }, (_, at) => `app/${at}`);
   const filter = filterOf(...keys.slice(0, 10_000));
   assert.ok(keys.slice(0, 10_000).every((key) => mayHave(filter, key)));
   assert.ok(keys.slice(10_000).filter((key) => mayHave(filter, key)).length < 60);
   assert.equal(Buffer.from(filterOf("a", "ü/😀")).toString("hex"), "04040020044004800a4700");
-  assert.equal(keyFilterOf([{ table: "jump", key: "1", index: 9, atMs: 0 }]), undefined);
+  assert.equal(rowKeysOf([{ table: "jump", key: "1", index: 9, atMs: 0 }]).filter(), undefined);
 });

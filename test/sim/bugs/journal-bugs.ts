@@ -19,8 +19,8 @@ export const JOURNAL_BUGS: readonly Bug[] = [
     "journal-drops-author",
     "rows are stored without their author",
     "features/history/journal/block.ts",
-    "bodies.write(by);",
-    "bodies.write(null);",
+    "this.#writeAuthor(by);",
+    "this.#writeAuthor(undefined);",
   ),
   bug(
     "journal-repeats-rows",

@@ -1,6 +1,6 @@
 // The encoding of journal rows. A block has two columns: the heads, which a search reads in full, and the bodies, of
 // which it decodes only those that it wants. Blocks are joined by concatenating their columns.
-import { type DecodeOptions, ValueDecoder, Encoder } from "../../../codec/value.ts";
+import { type DecodeOptions, ValueDecoder, encode, Encoder } from "../../../codec/value.ts";
 import type { Author } from "../../../state/command.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
@@ -30,6 +30,9 @@ export class BlockWriter {
   /** The column of bodies up to its last large value. `#bodies` has the rest. */
   #pieces: Uint8Array[] = [];
   #piecesBytes = 0;
+  /** That of the last row. All rows of a write share it, so it is encoded once more at most. */
+  #author: Author | undefined;
+  #encodedAuthor: Uint8Array | undefined;
 
   get bytes(): number {
     return this.#heads.length + this.#bodiesBytes;
@@ -43,7 +46,7 @@ export class BlockWriter {
     const { table, key, before, after, expiresAtMs } = change;
     const bodies = this.#bodies;
     const offset = this.#bodiesBytes;
-    bodies.write(by);
+    this.#writeAuthor(by);
     if (table === "kv") {
       this.#writeKey(before as KVEntry | null);
       this.#writeKey(after as KVEntry | null);
@@ -70,6 +73,13 @@ export class BlockWriter {
     this.#pieces = [];
     this.#piecesBytes = 0;
     return block;
+  }
+
+  #writeAuthor(by: Author | undefined): void {
+    if (by === this.#author) return this.#bodies.writeEncoded((this.#encodedAuthor ??= encode(by)));
+    this.#author = by;
+    this.#encodedAuthor = undefined;
+    this.#bodies.write(by);
   }
 
   #writeKey(entry: KVEntry | null): void {

@@ -11,20 +11,37 @@ function bitOf({ length }: Uint8Array, hash: number, probe: number): number {
   return (Math.imul(mixed ^ (mixed >>> 15), 0xc2b2ae35) >>> 4) % (length * 8);
 }
 
-/** Undefined if there is a `jump` row, which concerns every key. */
-export function keyFilterOf(heads: readonly JournalHead[]): Uint8Array | undefined {
-  const hashes = new Set<number>();
-  for (const { table, key } of heads) {
-    if (table === "jump") return undefined;
-    if (table === "kv") hashes.add(fnv1a32(key));
+/** Collects the keys of rows. */
+export class RowKeys {
+  readonly #hashes = new Set<number>();
+  #hasJump = false;
+
+  add({ table, key }: Pick<JournalHead, "table" | "key">): void {
+    if (table === "kv") this.#hashes.add(fnv1a32(key));
+    else if (table === "jump") this.#hasJump = true;
   }
-  const filter = new Uint8Array(8 + Math.ceil((hashes.size * BITS_A_KEY) / 8));
-  for (const hash of hashes)
-    for (let probe = 0; probe < PROBES; probe++) {
-      const bit = bitOf(filter, hash, probe);
-      filter[bit >> 3]! |= 1 << (bit & 7);
-    }
-  return filter;
+
+  /** Undefined if there is a `jump` row, which concerns every key. */
+  filter(): Uint8Array | undefined {
+    if (this.#hasJump) return undefined;
+    const filter = new Uint8Array(8 + Math.ceil((this.#hashes.size * BITS_A_KEY) / 8));
+    for (const hash of this.#hashes) setBits(filter, hash);
+    return filter;
+  }
+}
+
+function setBits(filter: Uint8Array, hash: number): void {
+  for (let probe = 0; probe < PROBES; probe++) {
+    const bit = bitOf(filter, hash, probe);
+    filter[bit >> 3]! |= 1 << (bit & 7);
+  }
+}
+
+/** The keys of rows that were read back. */
+export function rowKeysOf(heads: readonly JournalHead[]): RowKeys {
+  const keys = new RowKeys();
+  for (const head of heads) keys.add(head);
+  return keys;
 }
 
 /** False if the file certainly has no row of the key. */

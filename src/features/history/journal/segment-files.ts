@@ -8,7 +8,7 @@ import { readHeads } from "./block.ts";
 import { isFlood, lacksRoomToCompress, outlineOf, writePieces } from "./flood.ts";
 import { JournalClock } from "./retention-clock.ts";
 import { heldBytesMax, type JournalHost, pause } from "./host.ts";
-import { keyFilterOf, mayHave } from "./key-filter.ts";
+import { mayHave, rowKeysOf } from "./key-filter.ts";
 import { JournalRoom } from "./disk-budget.ts";
 import { notKept } from "./rows.ts";
 import {
@@ -136,9 +136,9 @@ export class JournalFiles {
     if (isRaw) segment.outline = await outlineOf(host, content);
   }
 
-  async #withKeyFilter(content: SegmentContent): Promise<SegmentContent> {
-    const heads = await readHeads(concat(content.blocks.map((block) => block[0])), () => pause(this.#host));
-    return { ...content, keyFilter: keyFilterOf(heads) };
+  async #withKeyFilter({ keys, ...content }: SegmentContent): Promise<SegmentContent> {
+    keys ??= rowKeysOf(await readHeads(concat(content.blocks.map((block) => block[0])), () => pause(this.#host)));
+    return { ...content, keyFilter: keys.filter() };
   }
 
   /** Writes or replaces a segment's file. Call it from `inTurn`. */

@@ -8,6 +8,7 @@ import { concat, lengthOf } from "../../../util/bytes.ts";
 import { crc32c } from "../../../util/crc32c.ts";
 import type { JournalBlock } from "./block.ts";
 import type { JournalHost } from "./host.ts";
+import type { RowKeys } from "./key-filter.ts";
 import { inRange, type JournalHead, type JournalPoint, type Thinned } from "./rows.ts";
 
 const FORMAT = 1;
@@ -49,6 +50,8 @@ export interface SegmentContent {
   readonly thinned?: readonly Thinned[];
   /** See key-filter.ts. */
   readonly keyFilter?: Uint8Array | undefined;
+  /** What the filter is made from, if the keys were noted as the rows were written. */
+  readonly keys?: RowKeys | undefined;
 }
 
 /** What lets the large values of a file give way without reading it. */

@@ -9,6 +9,7 @@ import { joined } from "../../../util/pieces.ts";
 import { type JournalBlock, BlockWriter } from "./block.ts";
 import type { BriefValues } from "./brief-values.ts";
 import { forgetEvent, keptChange, withoutValues } from "./kept-records.ts";
+import { RowKeys } from "./key-filter.ts";
 import { withoutEither, withoutLaterValue } from "./later-values.ts";
 import type { KeptChange } from "./rows.ts";
 import type { Boundary, Forgetting, SegmentContent, Skipped } from "./segment.ts";
@@ -53,6 +54,8 @@ export class JournalTail {
   readonly #table: StoredTable | undefined;
   readonly #writer = new BlockWriter();
   #blocks: { lastIndex: number; block: JournalBlock }[] = [];
+  /** None on table storage, where the tail outlives this object. */
+  #keys: RowKeys | undefined;
   /** On table storage, `#blocks` has no gap from this index to its end. */
   #loadedAfter = Infinity;
 
@@ -61,6 +64,7 @@ export class JournalTail {
     this.#storesOnce = storesOnce;
     this.#exclude = exclude;
     this.#table = table;
+    this.#forgetKeys();
   }
 
   get bytes(): number {
@@ -72,6 +76,7 @@ export class JournalTail {
     this.mark = emptyMark(from);
     this.#writer.take();
     this.#forgetLoaded();
+    this.#forgetKeys();
     this.#table?.clear();
   }
 
@@ -122,6 +127,7 @@ export class JournalTail {
     mark.lastIndex = index;
     mark.lastMs = atMs;
     this.#writer.add(index, atMs, by, row);
+    this.#keys?.add(row);
     if (this.#table === undefined && this.#writer.bytes >= BLOCK_BYTES) this.#finishBlock();
   }
 
@@ -144,6 +150,7 @@ export class JournalTail {
       isCompressed: false,
       skipped: skipped.map((each) => [...each]),
       forgets: [...forgets],
+      keys: this.#keys,
     };
   }
 
@@ -156,6 +163,10 @@ export class JournalTail {
   #forgetLoaded(after = Infinity): void {
     this.#blocks = [];
     this.#loadedAfter = after;
+  }
+
+  #forgetKeys(): void {
+    if (this.#table === undefined) this.#keys = new RowKeys();
   }
 
   #skip(prefix: string, index: number): null {
