@@ -266,6 +266,7 @@ export class StateStore extends AclReads {
       const tree = trees[next];
       if (tree?.at === at) {
         this.tables.kv.buryTree(tree.keys, index);
+        if (!tree.isOneTopic) singles.push(...changes.slice(at, at + tree.keys.length));
         at += tree.keys.length;
         next++;
         continue;
@@ -277,7 +278,7 @@ export class StateStore extends AclReads {
     const topics = topicsOfAll(trees.length > 0 ? singles : changes);
     for (const topic of topics)
       if (!topic.startsWith(KV_TOPIC) && wholeOf(topic) === topic) this.topics.touch(topic, index);
-    for (const { prefix } of trees) topics.push(kvPrefixTopic(prefix));
+    for (const { prefix, isOneTopic } of trees) if (isOneTopic) topics.push(kvPrefixTopic(prefix));
     return topics;
   }
 

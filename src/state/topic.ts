@@ -8,7 +8,7 @@ import { fold } from "./row-key.ts";
 
 /** The topic of a key starts with this. */
 export const KV_TOPIC = "kv:";
-/** The topic of a KV prefix starts with this. Only a tree that is deleted in bulk touches one itself. */
+/** The topic of a KV prefix starts with this. Only the deletion of a large tree touches one itself. */
 export const KV_PREFIX_TOPIC = "kv-prefix:";
 
 /** One KV key. */

@@ -90,3 +90,15 @@ test("deleting a tree wakes only the watchers of its keys and of enclosing prefi
   watches.notify(transact(log, [op.kv("delete-tree", "a/")]).topics, log.index);
   assert.deepEqual(woken, new Set(inside));
 });
+
+test("a tree of some hundred keys is deleted in bulk too, but reports each key", (t) => {
+  const bulk = filled();
+  const single = filled();
+  const keys = keysUnder("a/").filter((key) => key.startsWith("a/2"));
+  const between = (operations: StoreTxnOperation[]) => [op.kv("set", "a/20"), ...operations, op.kv("set", "a/21")];
+  const other = transact(single, between(keys.map((key) => op.kv("delete", key))));
+  const ranges = t.mock.method(BPlusTree.prototype, "deleteRange");
+  assert.deepEqual(transact(bulk, between([op.kv("delete-tree", "a/2")])), other);
+  assert.equal(ranges.mock.callCount(), 1);
+  assert.deepEqual(contents(bulk), contents(single));
+});

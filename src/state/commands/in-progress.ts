@@ -5,12 +5,16 @@ import type { KVEntry, NodeService } from "../../types/records.ts";
 import { fold } from "../row-key.ts";
 import type { Tables } from "../tables.ts";
 
+const KEY_TOPICS_MAX = 2048;
+
 /** A tree that was deleted in bulk. */
 interface DeletedTree {
   readonly prefix: string;
   /** The position of its first change. One follows for each key. */
   readonly at: number;
   readonly keys: readonly string[];
+  /** It touches the topic of its prefix in place of one for each key. That also wakes the watchers of missing keys. */
+  readonly isOneTopic: boolean;
   undo(): void;
 }
 
@@ -43,7 +47,12 @@ export class Transaction {
   /** Deletes all entries under a prefix in bulk. They must be in memory. */
   deleteTree(prefix: string, entries: readonly KVEntry[]): void {
     const at = this.changes.length;
-    this.trees.push({ prefix, at, ...this.tables.deleteTree(entries, this.changes) });
+    this.trees.push({
+      prefix,
+      at,
+      isOneTopic: entries.length > KEY_TOPICS_MAX,
+      ...this.tables.deleteTree(entries, this.changes),
+    });
   }
 
   /** Writes a service instance, and updates `service-names` if the names or their tags changed. */

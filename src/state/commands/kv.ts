@@ -140,8 +140,8 @@ export function kvDeleteCas(tx: Transaction, key: string, index: Uint64): boolea
   return true;
 }
 
-/** A larger tree is deleted in bulk. That leaves the same state, but also wakes the watchers of its missing keys. */
-const ONE_BY_ONE_MAX = 2048;
+/** A larger tree is deleted in bulk. That leaves the same state, but the next writes must copy their nodes. */
+const ONE_BY_ONE_MAX = 256;
 
 /** The cost of deleting a key. Large values cost more because they are hashed. */
 export const workOf = ({ Value }: KVEntry): number => 1 + Value.length / 4096;
