@@ -2,10 +2,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isatty } from "node:tty";
 import type { ChildExit, ChildHandle, CliSignal, SpawnOptions } from "../../../src/cli/io.ts";
 import { killChild, launchOf } from "../host/launch.ts";
-import { INIT, type ProcessRow, processTable, SHELL } from "../host/process-table.ts";
+import { INIT, type ProcessRow, processLookup, processTable, SHELL } from "../host/process-table.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 import { type ProgramGuard, startGuard } from "./guard.ts";
 
@@ -28,11 +27,11 @@ let sharesGroup: boolean | undefined;
 
 /** Whether job control and /dev/tty need the program in our group. A container's init may signal that whole group. */
 function isAtTerminal(): boolean {
-  const table = processTable();
-  const self = table?.get(process.pid);
-  if (self === undefined) return [0, 1, 2].some((fd) => isatty(fd));
-  const maker = table!.get(table!.get(self.group)?.parent ?? 0);
-  const isInit = maker !== undefined && (INIT.test(maker.name()) || (maker.pid === 1 && !SHELL.test(maker.name())));
+  const rowOf = processLookup();
+  const self = rowOf(process.pid);
+  if (self === null) return [0, 1, 2].some((fd) => process.getBuiltinModule("node:tty").isatty(fd));
+  const maker = rowOf(rowOf(self.group)?.parent ?? 0);
+  const isInit = maker !== null && (INIT.test(maker.name()) || (maker.pid === 1 && !SHELL.test(maker.name())));
   return self.hasTerminal && !isInit;
 }
 

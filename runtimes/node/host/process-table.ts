@@ -43,6 +43,13 @@ export function processTable(): Map<number, ProcessRow> | null {
   return rows && new Map(rows.map((row) => [row.pid, row]));
 }
 
+/** Finds a few processes by their ID. With /proc it reads only those, however many the machine has. */
+export function processLookup(): (pid: number) => ProcessRow | null {
+  if (hasProc()) return procRow;
+  const table = processTable();
+  return (pid) => table?.get(pid) ?? null;
+}
+
 const rowsOfProc = (): ProcessRow[] =>
   readdirSync("/proc").flatMap((name) => (/^\d+$/.test(name) ? (procRow(Number(name)) ?? []) : []));
 
