@@ -89,7 +89,7 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly acl?: AclPlacement<A>;
   /** Only the primary datacenter runs it. `A` then has the fields of `ForPrimary`. */
   readonly isForPrimary?: true;
-  /** The command waits for at most one log entry, so a follower can batch it with others without delaying them. */
+  /** The command waits for at most one log entry, so it can share a call with others without delaying them. */
   readonly isBatchable?: true;
   /** For a command whose result can grow with the store. */
   readonly wide?: {
@@ -135,9 +135,13 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   ): Prepared<R>;
 }
 
-/** Whether a command may share a call with others. It must neither delay them nor make their reply large. */
-export const mayBatch = <A>({ isBatchable, wide }: CommandEndpoint<A, unknown>, args: A): boolean =>
-  isBatchable === true && wide?.applies(args) !== true;
+/** Whether a request may share a call with others. It should neither delay them nor make their reply large. */
+export function mayBatch<A>(endpoint: CommandEndpoint<A, unknown> | QueryEndpoint<A, unknown>, args: A): boolean {
+  if (endpoint.kind === "command") return endpoint.isBatchable === true && endpoint.wide?.applies(args) !== true;
+  const { acl, search, wide, recordOf } = endpoint;
+  // Only the changed rows of a list with `recordOf` travel, so its reply is usually small.
+  return acl === undefined && search === undefined && (wide === undefined || recordOf !== undefined);
+}
 
 /** A command to propose with the function that reads its result, or an answer that needs no log entry. */
 export type Prepared<R> =

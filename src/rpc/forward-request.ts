@@ -9,7 +9,7 @@ import { assert } from "../util/assert.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
 import { FORMAT_VERSIONS } from "../version.ts";
 import type { Callee } from "./action.ts";
-import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
+import { type Answer, asReplaced, type Consistency, type QueryOptions, unshared } from "./answer.ts";
 import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-in-pages.ts";
 import { decodeReply, readable } from "./envelope.ts";
 import { HANG_UP, hangUp, type OnGone, onGoneIfLong } from "./hang-up.ts";
@@ -260,30 +260,59 @@ function subjectOf({ endpoint, args, write }: AnyRequest): string | undefined {
   return kind === "txn" ? "" : `${kind} ${typeof key === "string" ? key : ""}`;
 }
 
-/** The name of a call whose arguments are a list of encoded writes. */
-export const BATCH = "batch";
+/** The name of a call whose arguments are a list of encoded writes. Only the leader takes it, so it never circles. */
+export const LEADER_BATCH = "batch";
+/** Like that, for any server. If the call has `options`, the list holds queries of that consistency. */
+export const CLIENT_BATCH = "requests";
+/** The most requests in a client agent's batch. More would save little, and the first would wait for the last. */
+export const CLIENT_BATCH_MAX = 32;
 
-/** The result of one write in a batch, or its encoded error. Null if it has not run and must be sent alone. */
-export type BatchOutcome = { readonly value: unknown } | Uint8Array | null;
+/**
+ * The result of one request in a batch, or its encoded error. The result of a query is its encoded `WireReply`. With
+ * null the request must be sent alone, and a write has not run. So it is with `TOO_LARGE`, which is likely to recur.
+ */
+export type BatchOutcome = { readonly value: unknown } | Uint8Array | typeof TOO_LARGE | null;
+/** The answer to a query is too large for a batch. */
+export const TOO_LARGE = false;
+
+/** Encodes a query for a batch. */
+export const queryItem = ({ endpoint, args, token, read }: AnyRequest, base: ListBase | undefined): Uint8Array =>
+  encode([endpoint.name, args, token, read.asConsul, base?.versions]);
 
 /** Encodes a write for a batch. */
-export const batchItem = ({ endpoint, args, token, write, source }: AnyRequest): Uint8Array =>
+export const writeItem = ({ endpoint, args, token, write, source }: AnyRequest): Uint8Array =>
   encode([endpoint.name, args, token, write, source?.remoteAddress ?? null, source?.agentName ?? null]);
 
-/** Has the leader run several writes. @throws as `PeerClient.call`. */
-export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[]> {
-  const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
-  const bytes = await send(target, call, { ...termsOf(target, COMMAND_TIMEOUT_MS), subject: "" });
+/**
+ * Has another server run several requests.
+ * @param consistency that of the queries, or null for writes.
+ * @throws as `PeerClient.call`.
+ */
+export async function callBatch(
+  target: CallTarget,
+  consistency: Consistency | null,
+  items: readonly Uint8Array[],
+): Promise<BatchOutcome[]> {
+  const call: WireRequest = { name: target.leaderOnly ? LEADER_BATCH : CLIENT_BATCH, args: items };
+  if (consistency === null) call.id = target.client.requestIds.next();
+  else call.options = { consistency, index: 0, waitMs: 0 };
+  const terms =
+    consistency === null ? { ...termsOf(target, COMMAND_TIMEOUT_MS), subject: "" } : termsOf(target, QUERY_TIMEOUT_MS);
+  const bytes = await send(target, call, terms);
   return readable(() => {
-    const outcomes = decode(bytes);
-    assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");
+    const outcomes = decode(bytes, { views: consistency !== null });
+    assert(Array.isArray(outcomes) && outcomes.length === items.length, "each request of a batch has an outcome");
     return outcomes as BatchOutcome[];
   });
 }
 
-/** The result of one write in a batch. @throws OperationalError if that write failed. */
-export const batchResult = (outcome: NonNullable<BatchOutcome>): unknown =>
+/** The result of one request in a batch. @throws OperationalError if that request failed. */
+export const batchResult = (outcome: { readonly value: unknown } | Uint8Array): unknown =>
   outcome instanceof Uint8Array ? decodeReply(outcome) : outcome.value;
+
+/** The answer in the `batchResult` of a query. Null if it builds on rows that this agent no longer has. */
+export const batchAnswer = (name: string, result: unknown, base: ListBase | undefined): Answer<unknown> | null =>
+  answerOf(name, replyOf(result as Uint8Array), undefined, base);
 
 /** Has another server run an action. @throws as `PeerClient.call`. */
 export async function callAction<A, R>(target: CallTarget, request: ActionRequest<A, R>): Promise<R> {

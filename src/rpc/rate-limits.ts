@@ -98,6 +98,11 @@ export class RequestLimits {
     if (error !== null) throw error;
   }
 
+  /** Takes back the `admit` of a query that was not answered, and that will be counted when it comes again. */
+  sentBack({ endpoint }: AnyRequest): void {
+    if (!EXEMPT.test(endpoint.name)) this.#read?.bucket.giveBack();
+  }
+
   #rate(perSecond: number, burst: number, status: number, message: string): Rate | null {
     if (!Number.isFinite(perSecond)) return null;
     const error = new OperationalError("rate-limited", message, { status });

@@ -38,7 +38,7 @@ import {
 import { inSlices } from "./query-slices.ts";
 import { retry } from "./retry-loop.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
-import { WriteBatcher } from "./write-batcher.ts";
+import { RequestBatcher } from "./request-batcher.ts";
 import { cacheShare } from "../util/memory-budget.ts";
 
 /** The dependencies of a route. */
@@ -82,6 +82,8 @@ const NOT_REACHED: ReadonlySet<ErrorCode> = new Set(["datacenter-unreachable", "
 interface Handling<Q, T> {
   readonly isWrite: boolean;
   here(server: LocalServer): T | Promise<T>;
+  /** Adds what only a forwarded request needs. */
+  forwarded?(request: Q): Q;
   call(target: CallTarget, request: Q): Promise<T>;
 }
 
@@ -92,19 +94,19 @@ export class Route {
   /** Set when the agent is about to stop. A blocking query then ends with its current slice. */
   isEnding = false;
   readonly admission: Admission;
+  readonly batcher: RequestBatcher;
   readonly #options: RouteOptions;
   readonly #server: LocalServer | null;
   readonly #cache: AnswerCache;
   /** Only a client agent has them. */
   readonly #lists: KnownLists | undefined;
-  readonly #batcher: WriteBatcher;
   readonly #idle: IdleLinks;
   readonly #turns: TurnScheduler;
 
   constructor(options: RouteOptions) {
     this.#options = options;
     this.#server = options.server;
-    this.#batcher = new WriteBatcher(options);
+    this.batcher = new RequestBatcher(options);
     this.#idle = new IdleLinks(options);
     const { timers, topology } = options;
     this.#turns = turnsOf(timers);
@@ -271,11 +273,10 @@ export class Route {
   }
 
   #read<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
-    const lists = this.#isRemote(request) ? undefined : this.#lists;
     return this.#deliver(request, {
       isWrite: false,
       here: (server) => server.requests.query(request),
-      call: (target, sent) => callQuery({ ...target, timers: this.#options.timers, lists }, sent),
+      call: callQuery,
     });
   }
 
@@ -327,8 +328,7 @@ export class Route {
     const canRun = at === "datacenter" || (at === "server" && server !== null);
     if (at === "agent" || (canRun && !this.#isRemote(request))) return here();
     this.#count(request);
-    const { timers } = this.#options;
-    return this.#deliver(request, { isWrite, here, call: (target, sent) => callAction({ ...target, timers }, sent) });
+    return this.#deliver(request, { isWrite, here, call: callAction<A, R> });
   }
 
   /** Calls `refused` once the token may no longer run a local action. Returns a function that cancels this. */
@@ -345,10 +345,8 @@ export class Route {
       return await this.#deliver(request, {
         isWrite: request.endpoint.isRepeatable !== true,
         here: (leader) => leader.requests.command(write === request.write ? request : { ...request, write }),
-        call: (target, sent) => {
-          const identified = { ...sent, source: this.#sourceOf(sent), write: (write ??= requestIds.nextWriteId()) };
-          return target.leaderOnly ? this.#batcher.send(target, identified) : callCommand(target, identified);
-        },
+        forwarded: (sent) => ({ ...sent, source: this.#sourceOf(sent), write: (write ??= requestIds.nextWriteId()) }),
+        call: callCommand<A, R>,
       });
     } finally {
       if (request.write === null && write !== null) requestIds.writeEnded(write);
@@ -391,27 +389,26 @@ export class Route {
   /** Takes a request to the server that can run it, with retries. */
   #deliver<Q extends AnyRequest, T>(request: Q, handling: Handling<Q, T>): Promise<T> {
     const options = this.#options;
-    const { server, router, client } = options;
+    const { server, router, client, timers } = options;
     if (server?.fence) return Promise.reject(server.fence);
     const isRemote = this.#isRemote(request);
     if (isRemote && router !== null) return this.#deliverRemote(router, request, handling);
     const { isWrite, here, call } = handling;
     const { endpoint, read, caller } = request;
     const { readReplicas } = options.upstream;
+    const lists = isRemote ? undefined : this.#lists;
+    const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
     const send = (peer: Peer): T | Promise<T> => {
       // A follower answers queries itself. It only needs to know a leader.
       if (server !== null && endpoint.kind === "query") return here(server);
       const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
-      const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
-      const reply = call({ client, peer, leaderOnly: server !== null, holdMs, timeoutMs }, request);
-      if (server === null) this.#observe(peer, reply, isRemote);
-      if (!isRemote) readReplicas?.bypassed(reply);
-      if (endpoint.kind === "action" && endpoint.endsWithServer) return whileUpstream(options, peer, isWrite, reply);
-      // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
-      // restore can keep a healthy server busy for so long that it seems lost.
-      return server !== null || endpoint.kind === "action"
-        ? reply
-        : whileUpstream(options, peer, isWrite, reply, read.index > 0);
+      const target = { client, peer, leaderOnly: server !== null, holdMs, timeoutMs, timers, lists };
+      const sent = handling.forwarded?.(request) ?? request;
+      const alone = (): Promise<T> => this.#callAlone(target, sent, handling);
+      if (isRemote) return alone();
+      const reply = this.batcher.send(target, sent, alone);
+      readReplicas?.bypassed(reply);
+      return reply;
     };
     const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, caller, send };
     if (server !== null && options.gate.isOn && endpoint.kind !== "query")
@@ -419,12 +416,23 @@ export class Route {
     const toUpstream = (): Promise<T> => retry(new UpstreamLink(options, delivery, here), delivery, options.now);
     const isRead = endpoint.kind === "query" || (endpoint.kind === "command" && read.consistency === "stale");
     if (readReplicas?.isAny !== true || !isRead || isRemote) return toUpstream();
-    const timeoutMs = options.limits.settings.rpcClientTimeoutMs;
     return readReplicas.read((peer, onlyIf) => {
-      const reply = call({ client, peer, leaderOnly: false, holdMs: 0, timeoutMs, onlyIf }, request);
+      const reply = call({ client, peer, leaderOnly: false, holdMs: 0, timeoutMs, timers, lists, onlyIf }, request);
       reply.catch((error: unknown) => this.#callFailed(peer, error));
       return reply;
     }, toUpstream);
+  }
+
+  /** Sends a request to the upstream in a call of its own. */
+  #callAlone<Q extends AnyRequest, T>(target: CallTarget, request: Q, { isWrite, call }: Handling<Q, T>): Promise<T> {
+    const { peer, leaderOnly } = target;
+    const { endpoint, read } = request;
+    const reply = call(target, request);
+    if (!leaderOnly) this.#observe(peer, reply, this.#isRemote(request));
+    // An action such as a restore can keep a healthy server busy for so long that it seems lost.
+    if (endpoint.kind === "action")
+      return endpoint.endsWithServer ? whileUpstream(this.#options, peer, isWrite, reply) : reply;
+    return whileUpstream(this.#options, peer, isWrite || leaderOnly, reply, read.index > 0);
   }
 
   /** Tells a client agent's upstream if a reply shows that its server has no leader. */
@@ -446,9 +454,9 @@ export class Route {
   async #deliverRemote<Q extends AnyRequest, T>(
     router: DatacenterRouter,
     request: Q,
-    { isWrite, call }: Handling<Q, T>,
+    { isWrite, forwarded, call }: Handling<Q, T>,
   ): Promise<T> {
-    const { client, gate, holdMs } = this.#options;
+    const { client, gate, holdMs, timers } = this.#options;
     const { datacenter, hops, read, caller } = request;
     if (hops >= HOPS_MAX)
       throw new OperationalError(
@@ -459,7 +467,10 @@ export class Route {
     const token = gate.isLocal(request.token) ? gate.standInFor(request.token, datacenter) : request.token;
     if (token !== request.token && ABOUT_ITS_TOKEN.test(request.endpoint.name)) throw aclNotFound();
     const send = (peer: Peer): Promise<T> =>
-      call({ client, peer, leaderOnly: false, holdMs }, { ...request, token, hops: hops + 1 });
+      call(
+        { client, peer, leaderOnly: false, holdMs, timers },
+        { ...(forwarded?.(request) ?? request), token, hops: hops + 1 },
+      );
     const hasClient = request.source !== undefined;
     return await router.deliver(datacenter, { isWrite, hasClient, isBlocking: read.index > 0, holdMs, caller, send });
   }

@@ -24,6 +24,11 @@ export class TokenBucket {
     return true;
   }
 
+  /** Returns a token that was taken for nothing. */
+  giveBack(): void {
+    this.#tokens += 1;
+  }
+
   /** Takes the next token, even a future one. Returns the milliseconds until it is due. */
   reserve(nowMs: number): number {
     if (this.take(nowMs)) return 0;

@@ -57,8 +57,10 @@ test("a call retried after a restart and a leader change returns its original re
       ["/v1/session/create", JSON.stringify({ Node: "s1", NodeChecks: [] })],
       ["/v1/txn", JSON.stringify([{ KV: { Verb: "set", Key: "t", Value: "MQ==" } }])],
     ] as const;
-    for (const [target, body] of WRITES) void client.fetch("PUT", target, body).catch(() => {});
-    await cluster.until(() => sent.length === WRITES.length, "all are sent");
+    for (const [at, [target, body]] of WRITES.entries()) {
+      void client.fetch("PUT", target, body).catch(() => {});
+      await cluster.until(() => sent.length > at, "it is sent in a call of its own");
+    }
     const answers = await cluster.run(Promise.all(sent.map(({ answer }) => answer)));
     const { to } = sent[0]!;
     const ask = async (method: string, target: string, body?: string): Promise<string> => {

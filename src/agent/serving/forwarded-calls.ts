@@ -1,6 +1,7 @@
 // A server's answers to the requests that other agents forward, on its own port and behind its gateway.
 import { OpenAnswers } from "../../rpc/forward-in-pages.ts";
-import { type CallServer, serveCalls } from "../../rpc/serve-forwarded.ts";
+import type { CallServer } from "../../rpc/received-call.ts";
+import { serveCalls } from "../../rpc/serve-forwarded.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Peer } from "../../rpc/peer-calls.ts";
 import type { AnyRequest } from "../../rpc/request.ts";
@@ -45,6 +46,7 @@ export function serveForwarded(agent: CalledAgent, server: Server): void {
     answers,
     ready,
     isStarved: () => agent.links.isStarved,
+    doubtsLeader: () => gate.isOn && !server.group.leaderHasAcls,
   };
   serveCalls(network.dispatcher, { ...host, isServer: (id) => server.group.servers.some((each) => each.id === id) });
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);

@@ -2,7 +2,7 @@
 // another server instead of holding the request. `rpc/read-replica-list.ts` is the other end.
 import { RECEIVED_HOLD_MS } from "../../rpc/before-catch-up.ts";
 import { notCaughtUp } from "../../rpc/errors.ts";
-import type { CallServer } from "../../rpc/serve-forwarded.ts";
+import type { CallServer } from "../../rpc/received-call.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 

@@ -1,13 +1,15 @@
 // A client agent whose server has little CPU time, on the virtual clock.
 import type { TestContext } from "node:test";
-import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
+import { decode } from "../../../src/codec/value.ts";
+import { decodeRequest } from "../../../src/rpc/envelope.ts";
+import { CLIENT_BATCH, FORWARD_PATH, type WireRequest } from "../../../src/rpc/forward-request.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { readReply, type TestBody, TestRequest } from "../../support/agent.ts";
 
 export const LARGE = new Uint8Array(250_000);
 
-/** The server takes `callMs` for each forwarded call, one after another, and 100 ms more for a large value. */
-export async function slowServer(t: TestContext, callMs: number, memoryBytes?: number) {
+/** The server takes `requestMs` for each forwarded request, one after another, and 100 ms more for a large value. */
+export async function slowServer(t: TestContext, requestMs: number, memoryBytes?: number) {
   const cluster = await Cluster.start(1, {
     platformOf: ({ kind }) => (kind === "client" ? { memoryBytes } : {}),
   });
@@ -20,7 +22,10 @@ export async function slowServer(t: TestContext, callMs: number, memoryBytes?: n
   let freeAtMs = 0;
   cluster.carry = async (sender, address, path, bytes, timeoutMs) => {
     if (path === FORWARD_PATH) {
-      freeAtMs = Math.max(freeAtMs, cluster.nowMs) + callMs + 100 * Math.floor(bytes.length / LARGE.length);
+      const { name, args } = decode(decodeRequest(bytes).body, { views: true }) as WireRequest;
+      const requests = name === CLIENT_BATCH ? (args as unknown[]).length : 1;
+      freeAtMs =
+        Math.max(freeAtMs, cluster.nowMs) + requests * requestMs + 100 * Math.floor(bytes.length / LARGE.length);
       await new Promise<void>((resolve) => cluster.at(freeAtMs, resolve));
     }
     return carry(sender, address, path, bytes, timeoutMs);

@@ -60,7 +60,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "datacenter-forgotten",
     "a client agent does not tell its server which datacenter a request is for",
-    edit("rpc/route.ts", "timeoutMs }, request);", 'timeoutMs }, { ...request, datacenter: "" });'),
+    edit("rpc/route.ts", "(target, sent, handling);", '(target, { ...sent, datacenter: "" }, handling);'),
   ),
   bug(
     "far-wait-skipped",
@@ -93,7 +93,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "write-id-changes",
     "a server gives a write that it sends on a name of its own, and another one when the write comes again after a restart",
-    edit("rpc/serve-forwarded.ts", "hops, read, write };", "hops, read, write: call.leaderOnly ? write : null };"),
+    edit("rpc/received-call.ts", "hops, read, write };", "hops, read, write: call.leaderOnly ? write : null };"),
   ),
   bug(
     "failover-old-answer",

@@ -147,6 +147,11 @@ export const SERVER_BUGS: readonly Bug[] = [
     ],
   },
   {
+    name: "batch-not-current",
+    what: "a server answers a client agent's batch of reads from what it has",
+    edits: [edit("rpc/serve-batch.ts", "isCurrent(consistency)", 'isCurrent("stale")')],
+  },
+  {
     name: "follower-answers-default-reads",
     what: "a default read is answered by any server from what it has",
     edits: [

@@ -10,6 +10,8 @@ import { Clients, Histories, indexOf, rowsOf, textOf } from "./clients.ts";
 const CLIENTS = 6;
 const KEYS = 4;
 const OPERATIONS_MAX = 120;
+/** About one turn in this many uses all keys at once. */
+const TURNS_A_BURST = 10;
 const TRUE = "true";
 
 interface Slot {
@@ -45,9 +47,17 @@ export class Registers extends Clients {
 
   protected override async turn(client: number): Promise<void> {
     const at = this.random.below(KEYS);
+    const node = this.anyNode();
+    const choice = this.random.below(20);
+    if (this.random.below(TURNS_A_BURST) > 0) return this.#use(at, client, node, choice);
+    // An agent forwards in one call only what comes at the same moment.
+    await Promise.all(this.#slots.map((_, each) => this.#use(each, client, node, choice)));
+  }
+
+  async #use(at: number, client: number, node: SimNode, choice: number): Promise<void> {
     const slot = this.#slots[at]!;
     slot.busy += 1;
-    await this.#operate(slot, client);
+    await this.#operate(slot, client, node, choice);
     slot.busy -= 1;
     if (this.#slots[at] === slot && this.#histories.size(slot.key) >= OPERATIONS_MAX) this.#slots[at] = this.#slot();
     if (this.#slots[at] !== slot && slot.busy === 0) {
@@ -58,13 +68,11 @@ export class Registers extends Clients {
     }
   }
 
-  async #operate(slot: Slot, client: number): Promise<void> {
+  async #operate(slot: Slot, client: number, node: SimNode, choice: number): Promise<void> {
     const { key, known } = slot;
-    const node = this.anyNode();
     this.#values += 1;
     const value = `${client}.${this.#values}`;
     const seen = known.get(client);
-    const choice = this.random.below(20);
     if (choice < 4) return this.#write(node, key, "PUT", "", value, () => ({ kind: "put", value }));
     if (choice < 5) return this.#write(node, key, "DELETE", "", undefined, () => ({ kind: "delete" }));
     if (choice < 11 && seen !== undefined) {
