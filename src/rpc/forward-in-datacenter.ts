@@ -5,6 +5,7 @@ import { backoffMs } from "../util/backoff.ts";
 import type { LocalServer, Upstream } from "./route-dependencies.ts";
 import { isNotCaughtUp, noLeader, noServers } from "./errors.ts";
 import type { Peer } from "./peer-calls.ts";
+import type { CommandRequest } from "./request.ts";
 import { type Delivery, NO_SERVER, type RetryLink, unlessLost } from "./retry-loop.ts";
 
 /** The first and the longest pause between attempts. */
@@ -90,6 +91,27 @@ export class UpstreamLink<T> implements RetryLink<T> {
     if (failure !== null && failure.code !== "not-leader" && failure.code !== "no-leader") return failure;
     const { server } = this.#host;
     return server === null ? noServers() : noLeader(server.group?.recovery.advice);
+  }
+}
+
+/**
+ * Runs a write on the leader that has received it. That rarely needs a second attempt, so it costs no delivery.
+ * @param deliver takes over if the write certainly was not carried out.
+ */
+export function firstAtLeader<A, R>(
+  leader: LocalServer,
+  request: CommandRequest<A, R>,
+  deliver: () => Promise<R>,
+): R | Promise<R> {
+  const failed = (error: unknown): Promise<R> => {
+    if (error instanceof OperationalError && UNDONE_BY_LEADER.has(error.code)) return deliver();
+    throw error;
+  };
+  try {
+    const result = leader.requests.command(request);
+    return result instanceof Promise ? result.catch(failed) : result;
+  } catch (error) {
+    return failed(error);
   }
 }
 

@@ -74,6 +74,8 @@ export function unlessLost<T>(
   watch: (giveUp: (error: OperationalError) => void) => () => void,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    call.then(resolve, reject).finally(watch(reject));
+    const forget = watch(reject);
+    call.then(resolve, reject);
+    call.then(forget, forget);
   });
 }

@@ -37,7 +37,7 @@ import {
 } from "./request.ts";
 import { inSlices } from "./query-slices.ts";
 import { retry } from "./retry-loop.ts";
-import { type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
+import { firstAtLeader, type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
 import { RequestBatcher } from "./request-batcher.ts";
 import { cacheShare } from "../util/memory-budget.ts";
 
@@ -305,7 +305,9 @@ export class Route {
     if (server === null) return this.#write(request);
     if (request.endpoint.isForPrimary === true && (request.args as ForPrimary).forwarded === undefined)
       return this.#writeForPrimary(server, request);
-    return server.readable && server.alone ? server.requests.command(request) : this.#write(request);
+    if (server.readable && server.alone) return server.requests.command(request);
+    if (!server.leading || server.fence || request.endpoint.isRepeatable === true) return this.#write(request);
+    return firstAtLeader(server, request, () => this.#write(request));
   }
 
   /** @throws OperationalError as `command`. */
