@@ -1,6 +1,7 @@
-// CRC-32C (Castagnoli polynomial, reflected), the checksum of RFC 3720 §12.1 (iSCSI), in plain JavaScript. It reads
-// eight bytes a step ("slicing by 8"). `node:zlib` only has the other CRC-32.
+// CRC-32C (Castagnoli polynomial, reflected), the checksum of RFC 3720 §12.1 (iSCSI). Where the runtime has
+// none, plain JavaScript reads eight bytes a step ("slicing by 8").
 import { folded, FOLDED_BYTES_MIN } from "./crc32c-fold.ts";
+import { nativeHash } from "./native-hash.ts";
 
 const POLYNOMIAL = 0x82f63b78;
 /** V8 keeps arrays up to this length in its heap, and must move them out to make a `DataView`. */
@@ -35,6 +36,8 @@ const T7: Int32Array = table(T6, T0);
  * continue it: `crc32c(b, crc32c(a))` is the checksum of `a` followed by `b`.
  */
 export function crc32c(bytes: Uint8Array, seed = 0, start = 0, end: number = bytes.length): number {
+  if (nativeHash.crc32c !== undefined && end - start > SHORT_BYTES)
+    return nativeHash.crc32c(bytes.subarray(start, end), seed >>> 0);
   if (end - start >= FOLDED_BYTES_MIN) return crc32c(folded(bytes.subarray(start, end), ~seed), ~0);
   let crc = ~seed;
   let i = start;

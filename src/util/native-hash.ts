@@ -1,4 +1,5 @@
-// Where a runtime offers its hash to bulk-sha256.ts. It is a file of its own, so that the offer loads nothing.
+// Where a runtime offers its hashes to bulk-sha256.ts and crc32c.ts. It is a file of its own, so that the offer loads
+// nothing.
 
 /** A SHA-256 that is fed in parts. */
 export interface Sha256 {
@@ -7,4 +8,8 @@ export interface Sha256 {
 }
 
 /** Set by the platform and by the command line. */
-export const nativeHash: { sha256?: (() => Sha256 | undefined) | undefined } = {};
+export const nativeHash: {
+  sha256?: (() => Sha256 | undefined) | undefined;
+  /** Continues the unsigned checksum `seed`. */
+  crc32c?: ((bytes: Uint8Array, seed: number) => number) | undefined;
+} = {};

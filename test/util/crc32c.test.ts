@@ -1,6 +1,20 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test as plainTest } from "node:test";
+import { offerNativeCrc } from "../../runtimes/node/storage/native-crc.ts";
 import { crc32c } from "../../src/util/crc32c.ts";
+import { nativeHash } from "../../src/util/native-hash.ts";
+
+/** Runs a test with the core's own code, and with the runtime's if it has one. */
+function test(title: string, run: () => void): void {
+  plainTest(title, (t) => {
+    const { crc32c: offered } = nativeHash;
+    t.after(() => void (nativeHash.crc32c = offered));
+    nativeHash.crc32c = undefined;
+    run();
+    offerNativeCrc();
+    run();
+  });
+}
 
 // RFC 3720, appendix B.4, and the check value that every catalogue of CRCs gives for "123456789".
 const vectors: [string, Uint8Array, number][] = [

@@ -35,6 +35,7 @@ import {
 import { recoverLog, type SegmentFile } from "./log-recovery.ts";
 import { createSegment, SPARE_BYTES } from "./log-segment.ts";
 import { LogSpace } from "./log-space.ts";
+import { offerNativeCrc } from "./native-crc.ts";
 
 export interface LogStoreOptions {
   fileSystem?: FileSystem;
@@ -57,6 +58,7 @@ export interface LogStoreOptions {
  * modify appended entries until they are durable.
  */
 export async function openLogStore(dir: string, options: LogStoreOptions = {}): Promise<LogStore> {
+  offerNativeCrc();
   return new FileLogStore(dir, options);
 }
 
