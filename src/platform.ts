@@ -242,7 +242,7 @@ export interface LoadedLog {
 }
 
 /**
- * The Raft log and hard state on stable storage. It is read once at boot, and only written after that.
+ * The Raft log and hard state on stable storage. It is read whole at boot, and after that only through `large`.
  *
  * Contract:
  * 1. A method completes only once its effect would survive a power cut. It returns `undefined` if it is already done.
@@ -265,6 +265,15 @@ export interface LogStore {
   /** Discards all entries and continues after `index`. Used when a snapshot from the leader replaces the log. */
   reset(index: number, term: number): void | Promise<void>;
   close(): Promise<void>;
+  /** Absent if entries cannot be read back. The server then keeps all of its log in memory. */
+  readonly large?: LargeEntries | undefined;
+}
+
+/** The durable entries of a log that have at least `bytesMin` bytes of data. */
+export interface LargeEntries {
+  readonly bytesMin: number;
+  /** Returns those in [from, to], in order. Compacted ones may be missing. Rejects on damage, and the log goes on. */
+  read(from: number, to: number): Promise<Entry[]>;
 }
 
 /**

@@ -40,6 +40,8 @@ export class RaftCore {
   /** The last entry delivered in a `commit` effect, or already applied at boot. */
   deliveredIndex: number;
   snapshotIndex: number;
+  /** The last entry that the host has failed to read back, or 0. */
+  unreadableIndex = 0;
   /** The leader's last reported commit index. A log that ends before it is known to be behind. */
   leaderCommit = 0;
 

@@ -1,13 +1,21 @@
 // The in-memory log after its base (thesis §3.5, §5.1). The base is the last entry removed by compaction or a snapshot.
-// Only its index and term are known.
+// Only its index and term are known. Large entries may be released: they keep their place, but not their data.
 import { assert } from "../util/assert.ts";
-import type { Entry } from "./types.ts";
+import type { Entry, LogEntry } from "./types.ts";
+
+/** The length of an entry's data, whether it is in memory or not. */
+const bytesOf = (entry: LogEntry): number => (entry.data === null ? entry.bytes : entry.data.length);
+
+/** True if all of these entries have their data. */
+export const areWhole = (entries: LogEntry[]): entries is Entry[] => entries.every(({ data }) => data !== null);
 
 /** Invariants: indexes are contiguous from `baseIndex + 1`, terms never decrease, and only these methods mutate it. */
 export class Log {
   #baseIndex: number;
   #baseTerm: number;
-  #entries: Entry[];
+  #entries: LogEntry[];
+  /** `release` has seen the entries up to here. */
+  #releasedIndex = 0;
 
   constructor(base: { index: number; term: number }, entries: readonly Entry[]) {
     this.#baseIndex = base.index;
@@ -34,8 +42,8 @@ export class Log {
     return this.#entries[index - this.#baseIndex - 1]?.term ?? null;
   }
 
-  /** The entry at `index`, which must be in memory. */
-  at(index: number): Entry {
+  /** The entry at `index`, which must be in the log. */
+  at(index: number): LogEntry {
     const entry = this.#entries[index - this.#baseIndex - 1];
     assert(entry !== undefined, `entry ${index} is not in the log`);
     return entry;
@@ -58,8 +66,26 @@ export class Log {
     this.#entries.length = Math.min(this.#entries.length, from - this.#baseIndex - 1);
   }
 
-  /** The entries in [from, to]. */
+  /** Forgets the data of the entries up to `index` that have at least `bytesMin`. They must be committed. */
+  release(index: number, bytesMin: number): void {
+    for (let at = Math.max(this.#releasedIndex, this.#baseIndex) + 1; at <= index; at += 1) {
+      const { term, kind, data } = this.at(at);
+      // Effects may still refer to the entry, so it is replaced and not changed.
+      if (data !== null && data.length >= bytesMin)
+        this.#entries[at - this.#baseIndex - 1] = { index: at, term, kind, data: null, bytes: data.length };
+      this.#releasedIndex = at;
+    }
+  }
+
+  /** The entries in [from, to], of which none may be released. */
   slice(from: number, to: number): Entry[] {
+    const entries = this.outline(from, to);
+    assert(areWhole(entries), "released entries must be read from the stored log");
+    return entries;
+  }
+
+  /** The entries in [from, to], with or without their data. */
+  outline(from: number, to: number): LogEntry[] {
     assert(from > this.#baseIndex && to <= this.lastIndex, `${from}..${to} is not in the log`);
     return this.#entries.slice(from - this.#baseIndex - 1, to - this.#baseIndex);
   }
@@ -67,10 +93,10 @@ export class Log {
   /** The last index that fits in a message starting at `from`. The first entry always fits. */
   lastWithin(from: number, entriesMax: number, bytesMax: number): number {
     const last = Math.min(this.lastIndex, from + entriesMax - 1);
-    let bytes = this.at(from).data.length;
+    let bytes = bytesOf(this.at(from));
     let to = from;
     while (to < last) {
-      bytes += this.at(to + 1).data.length;
+      bytes += bytesOf(this.at(to + 1));
       if (bytes > bytesMax) break;
       to += 1;
     }
@@ -80,7 +106,7 @@ export class Log {
   /** The total data size of the entries in [from, to], in bytes. */
   bytesBetween(from: number, to: number): number {
     let bytes = 0;
-    for (let index = from; index <= to; index += 1) bytes += this.at(index).data.length;
+    for (let index = from; index <= to; index += 1) bytes += bytesOf(this.at(index));
     return bytes;
   }
 
@@ -101,7 +127,7 @@ export class Log {
     let at = index;
     let bytes = 0;
     while (at > this.#baseIndex && index - at < entriesMax) {
-      bytes += this.at(at).data.length;
+      bytes += bytesOf(this.at(at));
       if (bytes > bytesMax) break;
       at -= 1;
     }

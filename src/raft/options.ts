@@ -18,6 +18,7 @@ export const RAFT_DEFAULTS: { readonly limits: RaftLimits } = {
     trailingEntries: 10_240,
     trailingBytes: 64 * 1024 * 1024,
     sparedBytes: 256 * 1024 * 1024,
+    releasedBytesMin: Infinity,
   },
 };
 

@@ -32,6 +32,8 @@ export class Progress {
   sparedEntries = 0;
   /** No snapshot is sent before this time. */
   snapshotAfterMs: number = -Infinity;
+  /** No released entries are read for this peer before this time. Infinity while a read is in progress. */
+  readAfterMs: number = -Infinity;
   /** When the peer last replied. Initially, when tracking began. */
   lastContactMs: number;
   /** The peer has replied to this leader at least once. */

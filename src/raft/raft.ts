@@ -22,6 +22,7 @@ import { probeSilentVoters, canReadLocally, hearsQuorum } from "./lease.ts";
 import { onChange } from "./membership.ts";
 import { isWellFormed, isWellFormedSnapshot } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
+import { onEntriesRead, onEntriesUnreadable, releaseApplied } from "./read-back.ts";
 import { beginReadRound, onRead } from "./read-index.ts";
 import { onRecover } from "./forced-recovery.ts";
 import { onAppendResponse, onPropose, onUnreachable } from "./replication.ts";
@@ -33,6 +34,7 @@ import type {
   Configuration,
   RaftDropReason,
   Entry,
+  LogEntry,
   Message,
   ProgressStatus,
   RaftEffect,
@@ -109,6 +111,10 @@ export class Raft {
         return core.drop("malformed");
       case "snapshot-sent":
         return onSnapshotSent(core, input.peer, input.index, input.ok);
+      case "entries-read":
+        return onEntriesRead(core, input.peer, input.entries);
+      case "entries-unreadable":
+        return onEntriesUnreadable(core, input.peer, input.index);
       case "change":
         return onChange(core, input.ref, input.change);
       case "transfer":
@@ -239,6 +245,7 @@ export class Raft {
     const { effects, log } = core;
     settleTransfer(core);
     core.persistence.flush(core.now, log, { term: core.term, vote: core.vote }, effects);
+    releaseApplied(core);
     if (core.deliveredIndex < core.commitIndex && (isTimeout || this.#backlogAtMs === null)) {
       // Deliver in batches: applying a hundred thousand entries at once after a restart would block heartbeats in both
       // directions. The rest waits for timeouts, since many other inputs can share one turn. A witness applies nothing.
@@ -306,7 +313,7 @@ export class Raft {
   get lastTerm(): number {
     return this.#core.log.lastTerm;
   }
-  /** Entries after this index are in memory. */
+  /** Entries after this index are in the log. */
   get baseIndex(): number {
     return this.#core.log.baseIndex;
   }
@@ -341,7 +348,12 @@ export class Raft {
     return this.#core.log.termAt(index);
   }
 
-  /** The entries in [from, to], which must be in memory. */
+  /** The entries in [from, to], which must be in the log. Any that were applied before this step may be released. */
+  outlineBetween(from: number, to: number): LogEntry[] {
+    return this.#core.log.outline(from, to);
+  }
+
+  /** The same for entries that cannot have been released. */
   entriesBetween(from: number, to: number): Entry[] {
     return this.#core.log.slice(from, to);
   }

@@ -4,8 +4,9 @@
 import type { RaftCore } from "./core.ts";
 import { isBeatNeedless } from "./distance.ts";
 import type { LeaderState } from "./leader-state.ts";
+import { areWhole } from "./log.ts";
 import type { Progress } from "./progress.ts";
-import type { AppendEntries, Entry } from "./types.ts";
+import type { AppendEntries, Entry, LogEntry } from "./types.ts";
 import { isWitnessPaused, leaseFor, skipsHeartbeat } from "./witness.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -25,22 +26,54 @@ export function sendEntries(core: RaftCore, lead: LeaderState, progress: Progres
     return;
   }
   while (progress.state === "replicate" && progress.next <= core.log.lastIndex && !progress.isBlocked) {
-    sendAppend(core, lead, progress);
+    if (!sendAppend(core, lead, progress)) return;
   }
 }
 
-function sendAppend(core: RaftCore, lead: LeaderState, progress: Progress): void {
+/** Sends entries that the host has read back, unless the follower has moved since, and goes on from there. */
+export function sendReadEntries(
+  core: RaftCore,
+  lead: LeaderState,
+  progress: Progress,
+  entries: readonly Entry[],
+): void {
+  const { state, next, isBlocked } = progress;
+  const prevTerm = core.log.termAt(next - 1);
+  if (state === "replicate" && !isBlocked && entries[0]?.index === next && prevTerm !== null) {
+    const bytes = core.log.bytesBetween(next, next + entries.length - 1);
+    sendCounted(core, lead, progress, appendEntries(core, lead, next - 1, prevTerm, entries), bytes);
+  }
+  sendEntries(core, lead, progress);
+}
+
+/** Returns false if the follower must wait for a snapshot or a read. */
+function sendAppend(core: RaftCore, lead: LeaderState, progress: Progress): boolean {
   const { next } = progress;
   const prevTerm = core.log.termAt(next - 1);
   if (prevTerm === null) {
     requestSnapshot(core, progress);
-    return;
+    return false;
   }
   const whole = appendMessage(core, lead, next, prevTerm);
   // The entries of a probe are often sent twice, because the reply to a heartbeat overtakes them.
-  const isEmpty = progress.state === "probe" && whole.bytes > PROBE_BYTES_MAX;
-  const { message, bytes } = isEmpty ? { message: { ...whole.message, entries: NO_ENTRIES }, bytes: 0 } : whole;
-  const last = next - 1 + message.entries.length;
+  if (progress.state === "probe" && (whole === null || whole.bytes > PROBE_BYTES_MAX)) {
+    sendCounted(core, lead, progress, appendEntries(core, lead, next - 1, prevTerm, NO_ENTRIES), 0);
+  } else if (whole === null) {
+    requestRead(core, progress);
+    return false;
+  } else sendCounted(core, lead, progress, whole.message, whole.bytes);
+  return true;
+}
+
+/** Sends the message that starts at the follower's next entry, and counts it against the window. */
+function sendCounted(
+  core: RaftCore,
+  lead: LeaderState,
+  progress: Progress,
+  message: AppendEntries,
+  bytes: number,
+): void {
+  const last = message.prevIndex + message.entries.length;
   progress.sent(last, bytes, lead.rounds.current);
   progress.sentCommit = Math.max(progress.sentCommit, Math.min(core.commitIndex, last));
   if (message.entries.length > 0) lead.sentIndex = Math.max(lead.sentIndex, last);
@@ -54,14 +87,23 @@ function send(core: RaftCore, lead: LeaderState, progress: Progress, message: Ap
   core.send(progress.id, leaseMs === message.leaseMs ? message : { ...message, leaseMs });
 }
 
-/** Builds the message that starts at entry `next`. Followers at the same position share one object. */
+/** The entries for a message that starts at `next`. */
+function entriesFrom({ log, limits }: RaftCore, next: number): LogEntry[] {
+  if (next > log.lastIndex) return [];
+  return log.outline(next, log.lastWithin(next, limits.maxEntriesPerMessage, limits.maxBytesPerMessage));
+}
+
+/**
+ * Builds the message that starts at entry `next`, or returns null if it needs released entries. Followers at the same
+ * position share one object.
+ */
 function appendMessage(
   core: RaftCore,
   lead: LeaderState,
   next: number,
   prevTerm: number,
-): { message: AppendEntries; bytes: number } {
-  const { log, limits } = core;
+): { message: AppendEntries; bytes: number } | null {
+  const { log } = core;
   const last = lead.lastAppend;
   if (
     last !== null &&
@@ -72,13 +114,10 @@ function appendMessage(
   ) {
     return last;
   }
-  let entries = NO_ENTRIES;
+  const entries = entriesFrom(core, next);
+  if (!areWhole(entries)) return null;
   let bytes = 0;
-  if (next <= log.lastIndex) {
-    const to = log.lastWithin(next, limits.maxEntriesPerMessage, limits.maxBytesPerMessage);
-    entries = log.slice(next, to);
-    for (const entry of entries) bytes += entry.data.length;
-  }
+  for (const entry of entries) bytes += entry.data.length;
   lead.lastAppend = {
     message: appendEntries(core, lead, next - 1, prevTerm, entries),
     bytes,
@@ -104,6 +143,13 @@ function appendEntries(
     leaseMs: core.timings.leaseMs,
     entries,
   };
+}
+
+/** One read at a time, so that a follower's window bounds the memory. Its next reply retries a read that failed. */
+function requestRead(core: RaftCore, progress: Progress): void {
+  if (core.now < progress.readAfterMs) return;
+  progress.readAfterMs = Infinity;
+  core.emit({ type: "read-entries", peer: progress.id, entries: entriesFrom(core, progress.next) });
 }
 
 /** Requests a snapshot for a follower that needs compacted entries, if it has replied recently. */

@@ -18,16 +18,29 @@ export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   if (snapshot.index <= core.snapshotIndex) return;
   const { log, limits, snapshotIndex: previous } = core;
   core.snapshotIndex = snapshot.index;
+  dropUnreadable(core);
   // Entries that are not yet durable may have to be written again.
   let index = Math.min(snapshot.index, core.persistence.stableIndex);
   if (index <= log.baseIndex) return;
   index = log.trailing(index, limits.trailingEntries, limits.trailingBytes);
-  // The log since the previous snapshot has just been in memory, however large. So only older bytes are counted.
+  // The log since the previous snapshot has just been kept, however large. So only older bytes are counted.
   index = spareFollowers(core, index, log.trailing(previous, Infinity, limits.sparedBytes));
+  compact(core, index);
+}
+
+/** Keeps no trailing entries if the newest snapshot covers one that cannot be read. */
+export function dropUnreadable(core: RaftCore): void {
+  const { unreadableIndex, snapshotIndex } = core;
+  if (unreadableIndex > core.log.baseIndex && unreadableIndex <= snapshotIndex)
+    compact(core, Math.min(snapshotIndex, core.persistence.stableIndex));
+}
+
+function compact(core: RaftCore, index: number): void {
+  const { log } = core;
   if (index <= log.baseIndex) return;
   const term = log.termAt(index)!;
   log.compact(index);
-  core.members.compact(snapshot.index);
+  core.members.compact(core.snapshotIndex);
   core.emit({ type: "compact", index, term });
 }
 

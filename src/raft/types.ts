@@ -15,6 +15,16 @@ export interface Entry {
   data: Uint8Array;
 }
 
+/** An applied entry whose data is only in the stored log (read-back.ts). */
+export interface ReleasedEntry extends Omit<Entry, "data"> {
+  data: null;
+  /** The length of the data. */
+  bytes: number;
+}
+
+/** An entry as the machine holds it. */
+export type LogEntry = Entry | ReleasedEntry;
+
 /** A server's persistent state (thesis Figure 3.1), written atomically as one record. */
 export interface HardState {
   term: number;
@@ -96,6 +106,8 @@ export interface RaftLimits {
   trailingBytes: number;
   /** How much log before the previous snapshot may wait for a follower that catches up. */
   sparedBytes: number;
+  /** The data of an entry of this size is released once it is applied and durable. The host must be able to read it. */
+  releasedBytesMin: number;
 }
 
 export interface RaftOptions {
@@ -231,6 +243,10 @@ export type RaftInput =
   | { type: "snapshot-received"; from: string; term: number; snapshot: SnapshotPoint }
   /** A `send-snapshot` has ended. If `ok`, the peer has the snapshot at `index`; otherwise it is retried later. */
   | { type: "snapshot-sent"; peer: string; index: number; ok: boolean }
+  /** The entries of a `read-entries`, all with their data. None if they were compacted meanwhile. */
+  | { type: "entries-read"; peer: string; entries: readonly Entry[] }
+  /** A `read-entries` has failed. `index` is that of its last released entry. */
+  | { type: "entries-unreadable"; peer: string; index: number }
   | { type: "change"; ref: number; change: ConfigurationChange }
   /** Hand leadership to `to`, or to the best voter. */
   | { type: "transfer"; ref: number; to: string | null }
@@ -306,6 +322,8 @@ export type RaftEffect =
   /** Reads `refs` are linearizable once `index` is applied here. */
   | { type: "read-ready"; refs: readonly number[]; index: number }
   | { type: "read-failed"; refs: readonly number[]; leader: string | null }
+  /** Read the data that these entries lack. Always answer with `entries-read` or `entries-unreadable`. */
+  | { type: "read-entries"; peer: string; entries: readonly LogEntry[] }
   /** Send the newest snapshot and `term` to this peer out of band. Report the result with `snapshot-sent`. */
   | { type: "send-snapshot"; to: string; term: number }
   /**

@@ -12,6 +12,7 @@ import type { ServerLeadership } from "./leadership.ts";
 import { logBytesMax, memoryShare } from "../util/memory-budget.ts";
 import type { ServerPart } from "./server-part.ts";
 import type { ServerOptions } from "./server-options.ts";
+import type { SnapshotTaker } from "./snapshots/snapshot-taker.ts";
 
 /** What the log is connected to. */
 export interface LogHost extends Pick<
@@ -25,6 +26,7 @@ export interface LogHost extends Pick<
     addressOf(id: string): string | null;
   };
   readonly metrics: RaftMetrics;
+  readonly snapshots: Pick<SnapshotTaker, "cover">;
   readonly transport: RaftTransport;
   readonly leadership: ServerLeadership;
 }
@@ -62,6 +64,10 @@ export async function openLog(host: LogHost): Promise<Consensus> {
       install: (point) => install(host, point),
       snapshotRefused: (index) => transport.refused(index),
       ...reports,
+      unreadable: (index, error) => {
+        reports.entriesUnreadable(index, error);
+        host.snapshots.cover(index);
+      },
       spaceWanted: () => store.recorder?.giveWay(),
       failed: host.failed,
     },
@@ -77,6 +83,7 @@ export async function openLog(host: LogHost): Promise<Consensus> {
         maxInflightBytes: memoryShare(platform, "raft"),
         maxUncommittedBytes: memoryShare(platform, "uncommitted"),
         sparedBytes: memoryShare(platform, "catchUp"),
+        releasedBytesMin: platform.log.large?.bytesMin ?? Infinity,
       },
     },
   );

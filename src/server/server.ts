@@ -73,6 +73,7 @@ export class Server implements LocalServer {
   readonly #leadership: ServerLeadership;
   readonly #answers: QueryInvalidation;
   readonly #transport: RaftTransport;
+  readonly #snapshots: SnapshotTaker;
   #consensus: Consensus | null = null;
 
   constructor(options: ServerOptions) {
@@ -101,6 +102,7 @@ export class Server implements LocalServer {
     const duties = (this.duties = new LeaderDuties(host));
     this.aclDuties = new AclDuties(host);
     const snapshots = new SnapshotTaker({ ...host, store, taken: (point) => this.#transport.snapshotTaken(point) });
+    this.#snapshots = snapshots;
     this.#transport = new RaftTransport({
       ...host,
       metrics,
@@ -255,6 +257,7 @@ export class Server implements LocalServer {
       server: this,
       metrics: this.#raftMetrics,
       transport: this.#transport,
+      snapshots: this.#snapshots,
       leadership: this.#leadership,
       failed: (error) => this.#fail(error),
     });

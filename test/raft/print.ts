@@ -109,6 +109,8 @@ export function printEffect(effect: RaftEffect): string {
       return `read-failed ${effect.refs.join(" ")} (leader ${effect.leader ?? "-"})`;
     case "probe":
       return `probe ${effect.peer}`;
+    case "read-entries":
+      return `read-entries ${effect.entries[0]!.index}..${effect.entries.at(-1)!.index} for ${effect.peer}`;
     case "send-snapshot":
       return `send-snapshot to ${effect.to} t${effect.term}`;
     case "install-snapshot":

@@ -2,8 +2,8 @@
 // `Blobs` in platform.ts. A crash may drop unsynced batches from the end of the log. Syncs take time and may stall. The
 // disk may fill up or fail, and stored data may be corrupt when read.
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
-import type { BlobWriter, Blobs, LoadedLog, LogBatch, LogStore } from "../../src/platform.ts";
-import type { HardState } from "../../src/raft/types.ts";
+import type { BlobWriter, Blobs, LargeEntries, LoadedLog, LogBatch, LogStore } from "../../src/platform.ts";
+import type { Entry, HardState } from "../../src/raft/types.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat } from "../../src/util/bytes.ts";
 import type { Random } from "../../src/util/random.ts";
@@ -15,36 +15,41 @@ export class DurableLog extends MemoryLogStore {
   hardState: HardState | null = null;
   baseIndex = 0;
   #baseTerm = 0;
-  #terms: number[] = [];
+  #entries: Entry[] = [];
 
   get lastIndex(): number {
-    return this.baseIndex + this.#terms.length;
+    return this.baseIndex + this.#entries.length;
   }
 
   /** The term of the entry at `index`; null when it is not there. */
   termAt(index: number): number | null {
-    return index === this.baseIndex ? this.#baseTerm : (this.#terms[index - this.baseIndex - 1] ?? null);
+    return index === this.baseIndex ? this.#baseTerm : (this.#entries[index - this.baseIndex - 1]?.term ?? null);
+  }
+
+  /** Those of the entries in [from, to] that are there. */
+  between(from: number, to: number): Entry[] {
+    return this.#entries.slice(Math.max(0, from - this.baseIndex - 1), Math.max(0, to - this.baseIndex));
   }
 
   override append(batch: LogBatch): void {
     super.append(batch);
     const [first] = batch.entries;
-    if (first !== undefined) this.#terms.length = first.index - this.baseIndex - 1;
-    for (const { term } of batch.entries) this.#terms.push(term);
+    if (first !== undefined) this.#entries.length = first.index - this.baseIndex - 1;
+    for (const entry of batch.entries) this.#entries.push(entry);
     if (batch.hardState !== null) this.hardState = { ...batch.hardState };
   }
 
   override compact(index: number, term: number): void {
     super.compact(index, term);
     if (index <= this.baseIndex) return;
-    this.#terms.splice(0, index - this.baseIndex);
+    this.#entries.splice(0, index - this.baseIndex);
     this.baseIndex = index;
     this.#baseTerm = term;
   }
 
   override reset(index: number, term: number): void {
     super.reset(index, term);
-    this.#terms = [];
+    this.#entries = [];
     this.baseIndex = index;
     this.#baseTerm = term;
   }
@@ -66,6 +71,8 @@ export interface DiskOptions {
   readonly random: Random;
   /** The minimum and maximum sync time. */
   readonly syncMs: readonly [number, number];
+  /** Entries of this size can be read back. If absent, none can. */
+  readonly largeBytesMin?: number | undefined;
   fired(kind: string): void;
 }
 
@@ -85,6 +92,8 @@ interface DiskFaults {
   failsNextSync: boolean;
   /** Snapshots cannot be written. */
   refusesBlobs: boolean;
+  /** Entries cannot be read back. */
+  refusesReads: boolean;
   /** Whether a crash can lose unsynced writes. */
   loses: boolean;
 }
@@ -95,6 +104,7 @@ const healthy = (): DiskFaults => ({
   full: false,
   failsNextSync: false,
   refusesBlobs: false,
+  refusesReads: false,
   loses: false,
 });
 
@@ -126,7 +136,9 @@ export class SimDisk {
   /** Opens the stores for one run of the process. `run` invokes a callback unless that run has ended. */
   open(run: (then: () => void) => void): { log: LogStore; blobs: Blobs } {
     this.#failure = null;
-    return { log: new LifeLog(this, run), blobs: new LifeBlobs(this, run) };
+    const { largeBytesMin: bytesMin } = this.#options;
+    const large = bytesMin === undefined ? undefined : { bytesMin, read: this.#read.bind(this, run, bytesMin) };
+    return { log: new LifeLog(this, run, large), blobs: new LifeBlobs(this, run) };
   }
 
   /** The durable part of the log. */
@@ -214,6 +226,23 @@ export class SimDisk {
     });
   }
 
+  /** A read waits for a slow or stalled disk, so that the log can be compacted or replaced meanwhile. */
+  #read(run: (then: () => void) => void, bytesMin: number, from: number, to: number): Promise<Entry[]> {
+    const { events, random, fired } = this.#options;
+    return new Promise((resolve, reject) => {
+      const end = (): void => {
+        if (events.now < this.faults.stallUntilMs) return void events.after(STALL_LOOK_MS, end);
+        run(() => {
+          if (!this.faults.refusesReads)
+            return resolve(this.#log.between(from, to).filter(({ data }) => data.length >= bytesMin));
+          fired("disk-read-error");
+          reject(new OperationalError("storage-failed", "Cannot read the Raft log: EIO"));
+        });
+      };
+      events.after(between(random, ...BLOB_MS) + this.faults.slowMs, end);
+    });
+  }
+
   write(
     run: (then: () => void) => void,
     hasEntries: boolean,
@@ -290,10 +319,12 @@ export class SimDisk {
 }
 
 class LifeLog implements LogStore {
+  readonly large: LargeEntries | undefined;
   readonly #disk: SimDisk;
   readonly #run: (then: () => void) => void;
 
-  constructor(disk: SimDisk, run: (then: () => void) => void) {
+  constructor(disk: SimDisk, run: (then: () => void) => void, large: LargeEntries | undefined) {
+    this.large = large;
     this.#disk = disk;
     this.#run = run;
   }

@@ -28,6 +28,8 @@ export interface Settings {
   /** The ranges of message latency and sync time. */
   latencyMs: readonly [number, number];
   syncMs: readonly [number, number];
+  /** Entries of this size leave the memory, and are read back from the disk. Absent: none do, as on a Worker. */
+  largeBytesMin?: number;
   /** Raft settings. */
   snapshotThreshold: number;
   snapshotIntervalMs: number;
@@ -407,5 +409,7 @@ function makeSettings(random: Random): Settings {
     joining,
     patience: pick(random, GRACE_FACTORS),
     hasStreams: chance(random, STREAMS_SHARE),
+    // Few entries of a run are really large. These sizes release all of them, about half, and as many as on a machine.
+    largeBytesMin: pick(random, [1, 1, 100, 2048]),
   };
 }

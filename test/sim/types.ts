@@ -2,6 +2,7 @@
 // act as clients, and the checkers in check/ inspect internal state. Times are in virtual milliseconds.
 import type { Server } from "../../src/server/server.ts";
 import type { Raft } from "../../src/raft/raft.ts";
+import type { Entry } from "../../src/raft/types.ts";
 import type { Message } from "../../src/raft/types.ts";
 import type { Random } from "../../src/util/random.ts";
 
@@ -46,6 +47,7 @@ export interface SeamNode extends SimNode {
       readonly baseIndex: number;
       readonly lastIndex: number;
       termAt(index: number): number | null;
+      between?(from: number, to: number): Entry[];
     };
     /** A fault has destroyed durable data. */
     readonly isLost: boolean;

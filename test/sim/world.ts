@@ -318,6 +318,7 @@ export class World implements Sim {
         events: this.events,
         random: this.random(`disk ${name}`),
         syncMs: settings.syncMs,
+        largeBytesMin: settings.largeBytesMin,
         fired: (fault) => this.fire(fault),
       }),
       events: this.events,

@@ -215,10 +215,18 @@ function shortWrite(): Error {
 
 /** The whole file. */
 export async function readAll(file: OpenFile): Promise<Uint8Array<ArrayBuffer>> {
-  const bytes = new Uint8Array(await file.size());
+  return await readInto(file, new Uint8Array(await file.size()), 0);
+}
+
+/** Fills `bytes` from `position`. The result is shorter if the file ends first. */
+export async function readInto(
+  file: OpenFile,
+  bytes: Uint8Array<ArrayBuffer>,
+  position: number,
+): Promise<Uint8Array<ArrayBuffer>> {
   let done = 0;
   while (done < bytes.length) {
-    const count = await file.read(bytes.subarray(done), done);
+    const count = await file.read(bytes.subarray(done), position + done);
     if (count === 0) return bytes.subarray(0, done);
     done += count;
   }

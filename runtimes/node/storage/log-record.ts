@@ -208,12 +208,21 @@ function placeOf(offset: number, key: RecordKey): number {
   return (offset ^ key.seed) >>> 0;
 }
 
-/** Returns the record at `offset`, or null unless a complete, intact record is there. */
-export function recordAt(bytes: Uint8Array, view: DataView, offset: number, key: RecordKey): FoundRecord | null {
+/**
+ * Returns the record at `offset`, or null unless a complete, intact record is there.
+ * @param position its offset in the file, if `bytes` is only a part of that
+ */
+export function recordAt(
+  bytes: Uint8Array,
+  view: DataView,
+  offset: number,
+  key: RecordKey,
+  position: number = offset,
+): FoundRecord | null {
   if (offset + HEADER_BYTES > bytes.length) return null;
   const length = view.getUint32(offset + 4, true);
   const end = offset + recordBytes(length);
-  if (length === 0 || end > bytes.length || view.getUint32(offset + 8, true) !== placeOf(offset, key)) return null;
+  if (length === 0 || end > bytes.length || view.getUint32(offset + 8, true) !== placeOf(position, key)) return null;
   const crc = view.getUint32(offset, true);
   if (crc32c(bytes, key.seed, offset + 4, end - TRAILER_BYTES) !== crc) return null;
   const payloadStart = offset + HEADER_BYTES;

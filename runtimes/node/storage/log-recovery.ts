@@ -9,6 +9,7 @@ import { messageOf } from "../../../src/util/error-reason.ts";
 import { type FileSystem, type OpenFile, readAll, writeAll } from "./file-system.ts";
 import { removeLeftovers } from "./leftovers.ts";
 import { LogDamaged } from "./log-damaged.ts";
+import type { LogReader } from "./log-reader.ts";
 import {
   encodeRecord,
   type LogState,
@@ -58,6 +59,8 @@ export interface RecoveryOptions {
   allocateBytes: number;
   /** Called for each repair. */
   notice(text: string): void;
+  /** Learns where the records lie. */
+  reader: Pick<LogReader, "note">;
 }
 
 /**
@@ -76,7 +79,7 @@ export async function recoverLog(fs: FileSystem, dir: string, options: RecoveryO
   let active: ReadSegment | null = null;
   for (const [i, sequence] of sequences.entries()) {
     before = active;
-    active = await readOne(fs, dir, sequence, replay, before);
+    active = await readOne(fs, dir, sequence, replay, before, options);
     detachLarge(replay.entries, active);
     const isLast = i === sequences.length - 1;
     if (before !== null) checkSeal(before, active, isLast);
@@ -149,6 +152,7 @@ async function readOne(
   sequence: number,
   replay: Replay,
   before: ReadSegment | null,
+  { reader }: RecoveryOptions,
 ): Promise<ReadSegment> {
   const path = `${dir}/${segmentName(sequence)}`;
   let bytes: Uint8Array<ArrayBuffer>;
@@ -168,7 +172,7 @@ async function readOne(
     if (before !== null) checkLink(before, path, header, previous);
     return replay.begin(header.state, before === null);
   };
-  return readSegment(path, sequence, bytes, begin, (operation) => replay.apply(operation));
+  return readSegment(path, sequence, bytes, begin, (operation) => replay.apply(operation), reader);
 }
 
 /** Checks that a segment continues from the end of `before`, allowing for a seal that is missing after a crash. */

@@ -4,6 +4,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { messageOf } from "../../../src/util/error-reason.ts";
 import { type FileSystem, writeAll } from "./file-system.ts";
 import { LogDamaged } from "./log-damaged.ts";
+import type { LogReader } from "./log-reader.ts";
 import {
   decodeHeader,
   decodeOperations,
@@ -61,7 +62,7 @@ export interface ReadSegment {
 
 /**
  * Reads a segment's records up to the first bad one. Passes the header and the previous seal's checksum to `begin`, and
- * each operation to `apply`. Both return an error message or null.
+ * each operation to `apply`. Both return an error message or null. `reader` learns where the records lie.
  * @throws LogDamaged for faults that a crash cannot cause in any segment; OperationalError `unsupported` for a newer
  * format.
  */
@@ -71,6 +72,7 @@ export function readSegment(
   bytes: Uint8Array<ArrayBuffer>,
   begin: (header: SegmentHeader, previous: number) => string | null,
   apply: (operation: Operation) => string | null,
+  reader: Pick<LogReader, "note">,
 ): ReadSegment {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const identity = segmentIdentity(bytes);
@@ -100,6 +102,7 @@ export function readSegment(
       if (operation.type === "seal") sealed = true;
       else complain(path, offset, apply(operation));
     }
+    reader.note(operations, { path, key, start: offset, end: next.end });
     record = next;
     lastRecord = offset;
   }

@@ -32,6 +32,7 @@ import {
   type RecordKey,
   SEAL_BYTES,
 } from "./log-record.ts";
+import { LogReader } from "./log-reader.ts";
 import { recoverLog, type SegmentFile } from "./log-recovery.ts";
 import { createSegment, SPARE_BYTES } from "./log-segment.ts";
 import { LogSpace } from "./log-space.ts";
@@ -68,6 +69,7 @@ const GROUP_BYTES = 8 * 1024 * 1024;
 const SCRATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 class FileLogStore implements LogStore {
+  readonly large: LogReader;
   readonly #dir: string;
   readonly #fs: FileSystem;
   /** For work beside the writes, so that the log takes only one thread out of turn. */
@@ -105,6 +107,7 @@ class FileLogStore implements LogStore {
     this.#dir = dir;
     this.#fs = options.fileSystem ?? urgentFileSystem;
     this.#backgroundFs = options.fileSystem ?? nodeFileSystem;
+    this.large = new LogReader(this.#backgroundFs);
     this.#options = {
       segmentBytes: options.segmentBytes ?? 16 * 1024 * 1024,
       allocateBytes: options.allocateBytes ?? 1024 * 1024,
@@ -119,7 +122,7 @@ class FileLogStore implements LogStore {
     assert(this.#phase === "new", "a log is loaded once");
     this.#phase = "loading";
     try {
-      const recovered = await recoverLog(this.#fs, this.#dir, this.#options);
+      const recovered = await recoverLog(this.#fs, this.#dir, { ...this.#options, reader: this.large });
       this.#written = recovered.state;
       this.#queued = recovered.state;
       this.#salt = recovered.salt;
@@ -182,6 +185,7 @@ class FileLogStore implements LogStore {
     await this.#groups.at(-1)?.promise.catch(() => {});
     await this.#flight;
     await this.#deleting;
+    await this.large.idle();
     const file = this.#file;
     this.#file = null;
     await file?.close().catch(() => {});
@@ -263,6 +267,7 @@ class FileLogStore implements LogStore {
 
   #flushed(group: CallGroup, size: number, crc: number): void {
     this.#space.written(this.#end, this.#end + size);
+    this.large.note(group.operations, { path: this.#path(), key: this.#key, start: this.#end, end: this.#end + size });
     this.#end += size;
     this.#chain = crc;
     this.#written = group.state;

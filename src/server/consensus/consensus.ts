@@ -27,6 +27,7 @@ import { GroupCommit } from "./group-commit.ts";
 import { LogCompactor } from "./log-compactor.ts";
 import { MessageReply } from "./message-reply.ts";
 import { diskFull, outcomeUnknown, rejection, shuttingDown } from "./proposal-errors.ts";
+import { readForPeer } from "./read-back.ts";
 
 export interface ConsensusOptions extends Pick<RaftOptions, "id" | "seed" | "snapshot" | "timings" | "witness"> {
   loaded: LoadedLog;
@@ -322,6 +323,11 @@ export class Consensus {
       case "probe":
         this.#host.probe?.(effect.peer, effect.holdMs, (isOpen) =>
           this.#driver.dispatch({ type: "probed", peer: effect.peer, isOpen }),
+        );
+        return;
+      case "read-entries":
+        void readForPeer(this.#host, effect, (index) => index > this.#machine.baseIndex && !this.#driver.stopped).then(
+          (input) => this.#driver.dispatch(input),
         );
         return;
       case "send-snapshot":

@@ -11,6 +11,8 @@ const STALL_REPEAT_MS = 60_000;
 
 interface OperatorLog extends Pick<ConsensusHost, "spaceChanged" | "peerLostData"> {
   snapshotDamaged(name: string, error: unknown): void;
+  /** Entries up to `index` cannot be read back. */
+  entriesUnreadable(index: number, error: unknown): void;
   /** A silent server has accepted a connection. */
   peerStalled(id: string): void;
 }
@@ -23,7 +25,16 @@ export function operatorLog(
 ): OperatorLog {
   const about = (id: string) => ({ id, name: group.nameOf(id), address: addressOf(id) ?? "" });
   const warnedAtMs = new Map<string, number>();
+  let unreadableIndex = 0;
   return {
+    entriesUnreadable(index: number, error: unknown): void {
+      if (index <= unreadableIndex) return;
+      unreadableIndex = index;
+      log("error", "failed to read entries for another server, which gets a snapshot instead: check this disk", {
+        index,
+        error,
+      });
+    },
     peerStalled(id: string): void {
       if (timers.now < (warnedAtMs.get(id) ?? -Infinity) + STALL_REPEAT_MS) return;
       warnedAtMs.set(id, timers.now);

@@ -375,6 +375,38 @@ test("a follower verifies the backup, and a new leader continues the log without
   assert.equal(storage.names(/snapshot$/).length, 1);
 });
 
+for (const isReadable of [true, false])
+  test(`a new leader backs up released entries that the archive lacks: ${isReadable ? "read" : "unreadable"}`, async (t) => {
+    const storage = new MemoryObjects();
+    const { cluster, put, leader } = await group(t, storage);
+    let reads = 0;
+    for (const node of cluster.nodes) {
+      const { log } = node;
+      const read = async (from: number, to: number) => {
+        reads++;
+        assert.ok(isReadable);
+        return (await log.load()).entries.filter(({ index }) => index >= from && index <= to);
+      };
+      if (node === leader) continue;
+      Object.assign(log, { large: { bytesMin: 1, read } });
+      await node.crash();
+      await cluster.run(node.start(null));
+      await cluster.advance(2000);
+    }
+    await cluster.advance(5000);
+    storage.before = () => assert.fail("down");
+    const writer = await cluster.untilLeader();
+    await put(writer, "a");
+    await cluster.advance(200);
+    await writer.crash();
+    storage.before = () => {};
+    await put(await cluster.untilLeader(), "b");
+    await cluster.advance(500);
+    assert.ok(reads > 0);
+    assert.equal(keysOf(await replay(storage.archive())), "a=1 b=1");
+    assert.equal(storage.names(/snapshot$/).length, isReadable ? 1 : 2);
+  });
+
 test("backup: a new leader does not append to the archived log if the last restore was never uploaded", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, put, leader } = await group(t, storage);

@@ -134,3 +134,46 @@ test("a large log of few entries gets a snapshot at the interval, unless the las
   const loaded = await loadSnapshot({ blobs: platform.blobs }, (name) => assert.fail(name));
   assert.equal(loaded?.store.hash(), log.store.hash());
 });
+
+const GIB = 1024 ** 3;
+for (const [what, changes, freeBytes, memoryBytes, dueMib] of [
+  ["large values", 1, 2 * GIB, Infinity, 257],
+  ["large values on a small machine", 1, 2 * GIB, 200 * 1024 * 1024, 13],
+  ["large values on a small disk", 1, GIB, Infinity, 65],
+  ["transactions of small values", 1000, 2 * GIB, Infinity, 65],
+] as const)
+  test(`with a log that reads back, a flood of ${what} gets a snapshot at ${dueMib} MiB`, async () => {
+    const clock = new VirtualClock();
+    const blobs = Object.assign(new MemoryBlobs(), { freeBytes: async () => freeBytes });
+    let isTaken = false;
+    const taker = new SnapshotTaker({
+      platform: {
+        now: () => clock.now(),
+        blobs,
+        memoryBytes,
+        log: { large: { bytesMin: 2048, read: async () => [] } },
+      },
+      timers: new Timers(clock),
+      snapshotThreshold: 16_384,
+      snapshotIntervalMs: 30_000,
+      log: () => {},
+      instruments: {} as ServerInstruments,
+      store: { state: new StateStore(), appliedIndex: 2, isStored: false, isRestoring: false, recorder: null },
+      consensus: () => ({
+        raft: { snapshotIndex: 0, baseIndex: 0 },
+        pointAt: () => {
+          isTaken = true;
+          throw new Error("the test needs no file");
+        },
+      }),
+      taken: () => {},
+    });
+    taker.started();
+    await setImmediate();
+    const isDueAfter = (mib: number): boolean => {
+      for (let entry = 0; entry < mib; entry++) taker.commandDone(1024 * 1024, changes);
+      return isTaken;
+    };
+    assert.deepEqual([isDueAfter(dueMib - 1), isDueAfter(1)], [false, true]);
+    taker.stop();
+  });

@@ -35,6 +35,8 @@ const QUICK: readonly [string, RegExp][] = [
   ["founded-without-agreement", /one cluster/],
   ["fixed-deadline", /every transfer ends|twice its payload/],
   ["vote-not-durable", /before it is durable/],
+  ["released-before-durable", /durability/],
+  ["read-back-misplaced", /state machine safety|applied prefix/],
   ["format-rises-without-asking", /the format rises only when/],
 ];
 

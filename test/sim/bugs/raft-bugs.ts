@@ -322,6 +322,16 @@ export const RAFT_BUGS: readonly Bug[] = [
     ],
   },
   {
+    name: "released-before-durable",
+    what: "an applied entry leaves the memory before it is on this server's disk",
+    edits: [edit("read-back.ts", "Math.min(deliveredIndex, persistence.stableIndex)", "deliveredIndex")],
+  },
+  {
+    name: "read-back-misplaced",
+    what: "entries that were read back are sent, though the follower has moved meanwhile",
+    edits: [edit("sending.ts", "entries[0]?.index === next && ", "entries.length > 0 && ")],
+  },
+  {
     name: "no-pre-vote",
     what: "a server that hears no leader opens a new term at once",
     edits: [

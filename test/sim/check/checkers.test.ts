@@ -101,7 +101,7 @@ class FakeServer {
       configuration: { servers: ["a", "b", "c"].map((id) => ({ id, address: id, voter: true })) },
       progress: ["b", "c"].map((id) => ({ id, lastContactMs: this.contactMs })),
       termAt: (index: number) => log[index - base - 1]?.term ?? null,
-      entriesBetween: (from: number, to: number) => log.slice(from - base - 1, to - base),
+      outlineBetween: (from: number, to: number) => log.slice(from - base - 1, to - base),
     };
   }
 }

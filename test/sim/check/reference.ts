@@ -13,7 +13,7 @@ import type { Server } from "../../../src/server/server.ts";
 import type { Change } from "../../../src/state/change.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { equal } from "../../../src/util/bytes.ts";
-import type { Checker, Sim, SimNode } from "../types.ts";
+import type { Checker, SeamNode, Sim, SimNode } from "../types.ts";
 
 /** How many entries and hashes are kept. This exceeds how far a server can lag and still catch up from the log. */
 const REMEMBERED = 65_536;
@@ -150,7 +150,10 @@ export class Reference implements Checker {
     if (from > this.logIndex + 1)
       sim.fail(this.name, `${node.name} holds ${from - 1} by a snapshot, but only ${this.logIndex} was ever committed`);
     // Usually the first server to commit an entry extends the log, and the others are only compared.
-    for (const entry of from <= commit ? raft.entriesBetween(from, commit) : []) {
+    for (const held of from <= commit ? raft.outlineBetween(from, commit) : []) {
+      const entry = held.data === null ? (node as SeamNode).disk.durable.between?.(held.index, held.index)[0] : held;
+      if (entry?.term !== held.term)
+        return sim.fail("durability", `${node.name} has released entry ${held.index}, which is not on its disk`);
       if (entry.index === this.logIndex + 1) this.#extend(sim, entry);
       else this.#compareEntry(sim, node, entry);
     }

@@ -59,7 +59,7 @@ class FakeNode implements SeamNode {
         baseIndex: 0,
         termAt: (index: number) => log[index - 1] ?? null,
         configurationAt: (index: number) => ({ configuration, index: Math.min(index, configurationIndex) }),
-        entriesBetween: (): Entry[] => [],
+        outlineBetween: (): Entry[] => [],
         canReadLocally: () => this.hasLease,
       },
     } as unknown as Server;

@@ -113,6 +113,17 @@ export const diskFaults: readonly FaultKind[] = [
     },
   },
   {
+    name: "disk-read-error",
+    what: "the leader cannot read entries back for a follower that lacks them",
+    everyMs: 20_000,
+    lastsMs: [3000, 20_000],
+    begin({ leader }) {
+      if (leader === null) return null;
+      leader.disk.faults.refusesReads = true;
+      return () => (leader.disk.faults.refusesReads = false);
+    },
+  },
+  {
     name: "disk-bit-flip",
     what: "an entry of a server's log is found damaged at its next start",
     countsAs: ["disk-bit-flip", "disk-damage-found"],

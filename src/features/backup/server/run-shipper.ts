@@ -4,8 +4,9 @@ import { shownUrl } from "../../../config/backup.ts";
 import { MachineHost } from "../../../host/machine-host.ts";
 import { pacer } from "../../../host/async-turns.ts";
 import type { Timer } from "../../../host/timers.ts";
-import type { Entry } from "../../../raft/types.ts";
+import type { Entry, LogEntry } from "../../../raft/types.ts";
 import { notLeader } from "../../../rpc/errors.ts";
+import { readBack } from "../../../server/consensus/read-back.ts";
 import { PART_BYTES } from "../../../server/snapshots/restore-through-log.ts";
 import { indexAfterJump } from "../../../state/command.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
@@ -67,7 +68,8 @@ export class Shipping {
   readonly #driver: MachineHost<ShipperInput, ShipperEffect>;
   readonly #term: number;
   /** The state and the log at the start. The log may be compacted before the end of the archive is found. */
-  readonly #before: { end: LogPosition; restoredIndex: number; baseTerm: number | null; entries: Entry[] };
+  readonly #before: { end: LogPosition; restoredIndex: number; baseTerm: number | null; entries: LogEntry[] };
+  readonly #waitingBytesMax: number;
   #writer: RunWriter | null = null;
   #captured: Captured | null = null;
   /** The snapshot that the current run builds on. Null while the next one is being written. */
@@ -93,10 +95,11 @@ export class Shipping {
       end: this.#now(),
       restoredIndex: state.timeline?.ModifyIndex ?? 0,
       baseTerm: raft.termAt(raft.baseIndex),
-      entries: raft.baseIndex < appliedIndex ? raft.entriesBetween(raft.baseIndex + 1, appliedIndex) : [],
+      entries: raft.baseIndex < appliedIndex ? raft.outlineBetween(raft.baseIndex + 1, appliedIndex) : [],
     };
     this.#lastWrite = this.#before.entries.findLast(({ kind }) => kind === "command")?.index ?? raft.baseIndex;
     const waitingBytesMax = Math.min(config.waitingBytesMax, timers.memory?.cacheBytes ?? Infinity);
+    this.#waitingBytesMax = waitingBytesMax;
     this.#machine = new Shipper({ ...config, waitingBytesMax }, platform.now());
     this.#driver = new MachineHost({
       machine: this.#machine,
@@ -296,9 +299,9 @@ export class Shipping {
     const end = await endOf(archive, found, run).catch(asDamage);
     if (end instanceof ArchiveDamaged) return null;
     const { position, link } = end;
-    const backlog = this.#backlogAfter(position);
     // Terms can repeat after a disk is rolled back, so the hash must match too.
     const hash = position.hash === "" ? null : server.group.stateCheck.hashAt(position.logIndex);
+    const backlog = await this.#backlogAfter(position);
     if (backlog === null || (hash !== null && hash !== position.hash)) return null;
     const chain = chainOf(run);
     const writer = await this.#begin(
@@ -325,7 +328,7 @@ export class Shipping {
     const bytes = platform.alarmAt === undefined ? null : await platform.blobs.read(SAVED_BLOB);
     if (bytes === null) return null;
     const { place, cursor, snapshot } = decode(bytes) as Saved;
-    const backlog = place === this.#place ? this.#backlogAfter(cursor.end.position) : null;
+    const backlog = place === this.#place ? await this.#backlogAfter(cursor.end.position) : null;
     if (backlog === null) return null;
     this.#writer = new RunWriter(archive, cursor);
     this.#resumed = cursor;
@@ -341,19 +344,33 @@ export class Shipping {
   }
 
   /** The entries from a position to the start of this shipper. Null if they are gone or do not follow from it. */
-  #backlogAfter(position: LogPosition): ShippedEntry[] | null {
+  async #backlogAfter(position: LogPosition): Promise<ShippedEntry[] | null> {
     const { end, entries, baseTerm, restoredIndex } = this.#before;
     const from = entries.length - (end.logIndex - position.logIndex);
     // A recovery from a lost quorum can discard entries that the archive already has.
     if ((from === 0 ? baseTerm : entries[from - 1]?.term) !== position.term) return null;
     if (restoredIndex > position.index) return null;
+    const backlog = await this.#withData(entries.slice(from));
+    if (backlog === null) return null;
     const hasJump = end.index - position.index > end.logIndex - position.logIndex;
     let { index } = position;
-    return entries.slice(from).map((entry) => {
+    return backlog.map((entry) => {
       const { index: logIndex, term } = entry;
       const data = dataOf(entry);
       index = hasJump ? indexAfterJump(index + 1, commandOf(data)) : index + 1;
       return { data, after: logIndex === end.logIndex ? end : { logIndex, term, index, hash: "" } };
+    });
+  }
+
+  /** Null if the released entries are more than may wait, or cannot be read. A snapshot then takes their place. */
+  async #withData(entries: readonly LogEntry[]): Promise<Entry[] | null> {
+    const bytes = entries.reduce((sum, entry) => sum + (entry.data === null ? entry.bytes : 0), 0);
+    if (bytes > this.#waitingBytesMax) return null;
+    return await readBack(this.#host.platform.log, entries).catch((error: unknown) => {
+      this.#host.log("warn", "failed to read the entries that the archive lacks; starting from a new snapshot", {
+        error: messageOf(error),
+      });
+      return null;
     });
   }
 
