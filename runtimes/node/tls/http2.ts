@@ -10,7 +10,7 @@ import {
 import type { Socket } from "node:net";
 import type { HeaderRoom } from "../../../src/http/body-budget.ts";
 import { RETRY_AFTER } from "../../../src/http/error-replies.ts";
-import { type Reply, textReply } from "../../../src/http/reply.ts";
+import { formOf, type Reply, textReply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
@@ -184,7 +184,7 @@ class Http2Request implements HttpRequest {
     if (this.#readMs !== null && !stream.readableEnded) this.#limitBodyTime(DISCARD_MS);
     stream.resume();
     try {
-      stream.respond(headersOf(reply), { endStream });
+      stream.respond(formOf(reply, headersOf), { endStream });
       return true;
     } catch {
       // The connection has just closed, or a configured response header is not valid in HTTP/2.
@@ -205,14 +205,8 @@ const abort = (stream: { destroy(error: Error): void }): void => stream.destroy(
 
 type Fields = Record<string, string | number | string[]>;
 
-/** Cached, because many requests can share one reply. */
-const cachedHeaders = new WeakMap<Reply, Fields>();
-
-function headersOf(reply: Reply): Fields {
-  let fields = cachedHeaders.get(reply);
-  if (fields !== undefined) return fields;
-  const { status, headers, body } = reply;
-  fields = { ":status": status };
+function headersOf({ status, headers, body }: Reply): Fields {
+  const fields: Fields = { ":status": status };
   for (let at = 0; at < headers.length; at += 2) {
     const name = (headers[at] as string).toLowerCase();
     const value = headers[at + 1] as string;
@@ -220,6 +214,5 @@ function headersOf(reply: Reply): Fields {
       fields[name] = Object.hasOwn(fields, name) ? [fields[name] as string, value].flat() : value;
   }
   if (!(body instanceof ReadableStream)) fields["content-length"] = body === null ? 0 : Buffer.byteLength(body);
-  cachedHeaders.set(reply, fields);
   return fields;
 }
