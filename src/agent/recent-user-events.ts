@@ -33,7 +33,7 @@ export const USER_EVENT = "consul:event";
 /** The events that one agent has seen. */
 export class Events {
   readonly #table: StoredTable | undefined;
-  #loaded: ReceivedEvent[] | null = null;
+  #loaded: readonly ReceivedEvent[] | null = null;
   readonly #waiting = new Set<() => void>();
   /** Whether an event is meant for this node; null before `start`. */
   #isMine: ((event: ReceivedEvent) => boolean) | null = null;
@@ -45,7 +45,7 @@ export class Events {
     this.#table = table;
   }
 
-  get #events(): ReceivedEvent[] {
+  get #events(): readonly ReceivedEvent[] {
     if (this.#loaded !== null) return this.#loaded;
     const stored = this.#table?.get(ROW);
     return (this.#loaded = stored === undefined ? [] : (decode(stored) as ReceivedEvent[]));
@@ -74,8 +74,7 @@ export class Events {
   /** Records an event, unless it is a duplicate. */
   note(event: ReceivedEvent): void {
     if (this.#events.some(({ ID }) => ID === event.ID)) return;
-    this.#events.push(event);
-    if (this.#events.length > KEPT) this.#events.shift();
+    this.#loaded = [...this.#events.slice(1 - KEPT), event];
     try {
       this.#table?.set(ROW, encode(this.#events), 0);
     } catch (error) {
@@ -94,9 +93,9 @@ export class Events {
     return true;
   }
 
-  /** Oldest first. @param name "" for all. */
-  list(name: string): ReceivedEvent[] {
-    return name === "" ? [...this.#events] : this.#events.filter((event) => event.Name === name);
+  /** Oldest first. @param name "" for all, which is the same list until there is a new event. */
+  list(name: string): readonly ReceivedEvent[] {
+    return name === "" ? this.#events : this.#events.filter((event) => event.Name === name);
   }
 
   /**

@@ -4,7 +4,7 @@ import { compilePattern, loadPatterns } from "../../filter/regex.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { Context } from "../handler-context.ts";
-import type { Reply } from "../reply.ts";
+import { type Reply, SharedReply } from "../reply.ts";
 import type { RouteRow } from "../route-table.ts";
 import { localWaitOf, parseIndex } from "../blocking-and-consistency.ts";
 
@@ -64,6 +64,9 @@ function checkPattern(what: string, pattern: string): void {
   }
 }
 
+/** The reply with all events, until there is a new one. */
+const wholeLists = new WeakMap<object, Reply>();
+
 /**
  * The event index is not monotonic, so the request blocks while the index equals `?index`. The `node`, `service` and
  * `tag` parameters are ignored. Consul ignores them too, although it documents them as filters.
@@ -73,7 +76,12 @@ async function list(c: Context): Promise<Reply> {
   // Parse the index only to validate it. It has 64 bits, so it is compared as text.
   parseIndex(index);
   const events = await c.act(eventList, { name: c.query.get("name") ?? "", index }, localWaitOf(c));
-  // With bytes in it, the list could not go to the engine's own encoder, which is ten times as fast.
+  const isWhole = !c.query.get("name") && !c.query.has("pretty") && events.isFiltered !== true;
+  const kept = isWhole ? wholeLists.get(events.rows) : undefined;
+  if (kept !== undefined) return kept;
+  // With bytes in it, the list could not go to the engine's own encoder, which is much faster.
   const rows = events.rows.map((event) => ({ ...event, Payload: event.Payload?.toBase64() ?? null }));
-  return c.reply(rows, 200, ["X-Consul-Index", events.index, ...c.filterHeaders(events)]);
+  let reply = c.reply(rows, 200, ["X-Consul-Index", events.index, ...c.filterHeaders(events)]);
+  if (isWhole && typeof reply.body === "string") wholeLists.set(events.rows, (reply = new SharedReply(reply)));
+  return reply;
 }
