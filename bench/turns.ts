@@ -39,6 +39,7 @@ export function quantile(values: readonly number[], share: number): number {
 export class Turns<S> {
   readonly #sides: readonly S[];
   readonly #rounds: number;
+  #passes = 0;
 
   constructor(sides: ReadonlyMap<string, S>, rounds: number) {
     this.#sides = [...sides.values()];
@@ -47,25 +48,39 @@ export class Turns<S> {
   }
 
   /** @param measure loads one side for about a second, and returns its figures by row. */
-  async compare(measure: (side: S) => Promise<Record<string, number>>): Promise<void> {
+  compare(measure: (side: S) => Promise<Record<string, number>>): Promise<void> {
+    return this.compareInSlices(1, measure, (figures) => figures);
+  }
+
+  /**
+   * The machine's speed also changes within a round, so here each side gets several shorter turns in it.
+   * @param measure loads one side for a slice, and returns amounts that can be added up, such as a time and a count.
+   * @param figuresOf turns the sums of a round into its figures by row.
+   */
+  async compareInSlices<K extends string>(
+    slices: number,
+    measure: (side: S) => Promise<Record<K, number>>,
+    figuresOf: (sums: Record<K, number>) => Record<string, number>,
+  ): Promise<void> {
     const rows = new Map<string, number[][]>();
     for (let round = -WARM_UP_ROUNDS; round < this.#rounds; round++) {
-      // The order alternates, so that no side always follows the same one.
-      const order = [...this.#sides.entries()];
-      for (const [at, side] of round % 2 === 0 ? order : order.toReversed()) {
-        const figures = await measure(side);
-        if (round < 0) continue;
-        for (const [row, value] of Object.entries(figures)) {
-          if (!rows.has(row))
-            rows.set(
-              row,
-              this.#sides.map(() => []),
-            );
-          rows.get(row)?.[at]?.push(value);
-        }
-      }
+      const sums = this.#sides.map(() => ({}) as Record<K, number>);
+      for (let slice = 0; slice < slices; slice++)
+        for (const [at, side] of this.#inOrder())
+          for (const [name, amount] of Object.entries(await measure(side)) as [K, number][])
+            sums[at]![name] = (sums[at]![name] ?? 0) + amount;
+      if (round < 0) continue;
+      for (const [at, sum] of sums.entries())
+        for (const [row, value] of Object.entries(figuresOf(sum)))
+          rows.getOrInsertComputed(row, () => this.#sides.map(() => []))[at]!.push(value);
     }
     for (const [row, columns] of rows) printFigures(row, columns);
+  }
+
+  /** The order alternates, so that no side always follows the same one. */
+  #inOrder(): [number, S][] {
+    const order = [...this.#sides.entries()];
+    return this.#passes++ % 2 === 0 ? order : order.toReversed();
   }
 
   /** Prints a figure that can be measured only once for each side. */

@@ -3,11 +3,10 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { processorMs } from "../agent/load.ts";
 
 const PORT_NAMES = ["http", "dns", "server", "serf-lan", "serf-wan"] as const;
 export type Ports = Record<(typeof PORT_NAMES)[number], number>;
@@ -66,6 +65,7 @@ export class Program {
   log = "";
   readonly #child: ChildProcess;
   readonly #ended: Promise<unknown>;
+  readonly #threadNs = new Map<string, number>();
 
   constructor(command: readonly string[], ports: Ports) {
     this.ports = ports;
@@ -81,6 +81,18 @@ export class Program {
 
   get pid(): number {
     return this.#child.pid!;
+  }
+
+  /** The CPU time of its threads. The process's own counter has steps of 10 ms, which are too large for a slice. */
+  get cpuMs(): number {
+    for (const thread of readdirSync(`/proc/${this.pid}/task`)) {
+      try {
+        this.#threadNs.set(thread, parseInt(readFileSync(`/proc/${this.pid}/task/${thread}/schedstat`, "latin1"), 10));
+      } catch {
+        // The thread has just ended, and keeps its last reading.
+      }
+    }
+    return this.#threadNs.values().reduce((sum, ns) => sum + ns, 0) / 1e6;
   }
 
   /** The most resident memory that it has had. */
@@ -112,7 +124,7 @@ export interface Datacenter {
 export const isEtcd = (command: readonly string[]): boolean => basename(command[0]!) === "etcd";
 
 /** The CPU time of all agents so far. */
-export const cpuMsOf = ({ all }: Datacenter): number => all.reduce((sum, { pid }) => sum + processorMs(pid), 0);
+export const cpuMsOf = ({ all }: Datacenter): number => all.reduce((sum, { cpuMs }) => sum + cpuMs, 0);
 
 export async function startDatacenter(command: readonly string[]): Promise<Datacenter> {
   const home = mkdtempSync(join(folder, "data-"));
@@ -159,15 +171,23 @@ async function leaderOf(all: readonly Program[]): Promise<Program | undefined> {
  * and the leader would save it a hop. That changes a rate by a quarter.
  */
 export async function routeThroughFollower(datacenter: Datacenter): Promise<void> {
-  const { all, client, leader } = datacenter;
+  const { all, client } = datacenter;
   if (client === null) return;
-  for (let tries = 0; tries < 20; tries++, await sleep(10)) {
-    const reply = await fetch(`http://127.0.0.1:${client.ports.http}/v1/kv/${randomUUID()}?stale`);
-    await reply.arrayBuffer();
-    if (reply.headers.get("x-consul-lastcontact") !== "0") return;
+  while (!(await usesFollower(client))) {
+    const { leader } = datacenter;
+    await until("transfer", () => leader.ask("POST", "/v1/operator/raft/transfer-leader"), 500);
+    datacenter.leader = await until("new leader", () => leaderOf(all).then((now) => (now === leader ? null : now)));
   }
-  await until("transfer", () => leader.ask("POST", "/v1/operator/raft/transfer-leader"), 500);
-  datacenter.leader = await until("new leader", () => leaderOf(all).then((found) => (found === leader ? null : found)));
+}
+
+/** A leader's last contact with itself is always 0 ms ago. A follower's is so only just after a message. */
+async function usesFollower({ ports }: Program): Promise<boolean> {
+  for (let tries = 0; tries < 20; tries++, await sleep(10)) {
+    const reply = await fetch(`http://127.0.0.1:${ports.http}/v1/kv/${randomUUID()}?stale`);
+    await reply.arrayBuffer();
+    if (Number(reply.headers.get("x-consul-lastcontact")) > 0) return true;
+  }
+  return false;
 }
 
 export function startAgent(command: readonly string[], ports: Ports, flags: readonly string[]): Program {

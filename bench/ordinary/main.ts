@@ -24,8 +24,20 @@ import {
 } from "./datacenter.ts";
 import { GROUPS, KEY_FORMS, type Workload } from "./workloads.ts";
 
+/** The turns that each side gets in a round. */
+const SLICES = 3;
+/** A server looks this often whether a snapshot is due. */
+const SNAPSHOT_INTERVAL_MS = 30_000;
+/** A datacenter is quiet if it uses under a fifth of a core for this long. */
+const QUIET_MS = 40;
+
 const { values: flags } = parseArgs({
-  options: { ...TURN_FLAGS, secured: { type: "boolean" }, fresh: { type: "boolean" } },
+  options: {
+    ...TURN_FLAGS,
+    rounds: { type: "string", default: "5" },
+    secured: { type: "boolean" },
+    fresh: { type: "boolean" },
+  },
 });
 const rounds = Number(flags.rounds);
 const names = ["start", "put-keyed", ...Object.values(GROUPS).flatMap(Object.keys)];
@@ -44,44 +56,61 @@ function deviceBytes(): number {
 
 /** Waits for the work that agents do after they have answered, such as journals and snapshots. */
 async function quiet(datacenter: Datacenter): Promise<void> {
-  for (let tries = 0; tries < 50; tries++) {
+  for (const endMs = performance.now() + 10_000; performance.now() < endMs;) {
     const beforeMs = cpuMsOf(datacenter);
-    await sleep(100);
-    if (cpuMsOf(datacenter) - beforeMs <= 20) return;
+    await sleep(QUIET_MS);
+    if (cpuMsOf(datacenter) - beforeMs <= QUIET_MS / 5) return;
   }
 }
 
-async function measure(
-  name: string,
-  { count, round, isAtClient }: Workload,
-  at: Datacenter,
-): Promise<Record<string, number>> {
-  if (isAtClient) await routeThroughFollower(at);
+type Used = Record<"operations" | "ms" | "cpuMs" | "bytes", number>;
+const NOT_RUN: Used = { operations: Number.NaN, ms: 0, cpuMs: 0, bytes: 0 };
+
+async function measure(workload: Workload, at: Datacenter, slices: number = SLICES): Promise<Used> {
+  if (at.client === null && !workload.runsOnEtcd) return NOT_RUN;
+  if (workload.isAtClient) await routeThroughFollower(at);
+  const operations = Math.ceil(workload.count / slices);
   const before = { cpuMs: cpuMsOf(at), bytes: deviceBytes(), ms: performance.now() };
-  await round(at);
-  const tookMs = performance.now() - before.ms;
+  await workload.run(at, operations);
+  const ms = performance.now() - before.ms;
   await quiet(at);
-  return {
-    [`${name}, a second`]: (1000 * count) / tookMs,
-    "  µs of CPU time for each": (1000 * (cpuMsOf(at) - before.cpuMs)) / count,
-    ...(name.startsWith("put") && { "  KB to the disk for each": (deviceBytes() - before.bytes) / count / 1000 }),
-  };
+  return { operations, ms, cpuMs: cpuMsOf(at) - before.cpuMs, bytes: deviceBytes() - before.bytes };
+}
+
+const rateOf = ({ operations, ms }: Used): number => (1000 * operations) / ms;
+
+const figuresOf = (name: string, used: Used): Record<string, number> => ({
+  [`${name}, a second`]: rateOf(used),
+  "  µs of CPU time for each": (1000 * used.cpuMs) / used.operations,
+  ...(name.startsWith("put") && { "  KB to the disk for each": used.bytes / used.operations / 1000 }),
+});
+
+/** Stores what the workloads read. That makes a snapshot due, which a row of reads must not pay for. */
+async function prepare(workloads: readonly Workload[], datacenters: readonly Datacenter[]): Promise<void> {
+  for (const datacenter of datacenters) {
+    const able = workloads.filter(({ runsOnEtcd }) => runsOnEtcd || datacenter.client !== null);
+    for (const fill of new Set(able.map((workload) => workload.prepare))) await fill?.(datacenter);
+  }
+  if (workloads.some((workload) => workload.prepare !== undefined)) await sleep(SNAPSHOT_INTERVAL_MS);
+  for (const datacenter of datacenters) await quiet(datacenter);
 }
 
 async function compareGroup(group: string, rows: readonly [string, Workload][]): Promise<void> {
   const started = commands.map(async ([side, command]) => [side, await startDatacenter(command)] as const);
   const sides = new Map(await Promise.all(started));
   const turns = new Turns(sides, rounds);
-  const prepared = new Set<Workload["prepare"]>();
+  await prepare(
+    rows.map(([, workload]) => workload),
+    [...sides.values()],
+  );
   for (const [name, workload] of rows) {
-    const able = [...sides.values()].filter(({ client }) => client !== null || workload.runsOnEtcd);
-    if (!prepared.has(workload.prepare)) for (const datacenter of able) await workload.prepare?.(datacenter);
-    prepared.add(workload.prepare);
-    if (flags.fresh)
-      await turns.once(`${name}, a second, fresh`, async (datacenter) =>
-        able.includes(datacenter) ? Object.values(await measure(name, workload, datacenter))[0]! : Number.NaN,
-      );
-    await turns.compare(async (datacenter) => (able.includes(datacenter) ? measure(name, workload, datacenter) : {}));
+    if (flags.fresh) await turns.once(`${name}, a second, fresh`, async (at) => rateOf(await measure(workload, at, 1)));
+    await turns.compareInSlices(
+      SLICES,
+      (at) => measure(workload, at),
+      (used) => figuresOf(name, used),
+    );
+    for (const datacenter of sides.values()) workload.end(datacenter);
   }
   // A client agent picks its server at random, so the leader need not be the busiest.
   await turns.once(`peak MiB of any server, after the ${group}`, ({ all, client }) =>
@@ -98,7 +127,12 @@ async function compareKeyForms(side: string, command: readonly string[]): Promis
     const datacenter = await startDatacenter(command);
     forms.set(form, [workload, datacenter]);
   }
-  await new Turns(forms, rounds).compare((form) => measure(`put-keyed on ${side}`, ...form));
+  await new Turns(forms, rounds).compareInSlices(
+    SLICES,
+    (form) => measure(...form),
+    (used) => figuresOf(`put-keyed on ${side}`, used),
+  );
+  for (const [workload, datacenter] of forms.values()) workload.end(datacenter);
   await Promise.all([...forms.values()].flatMap(([, { all }]) => all.map((each) => each.kill())));
 }
 

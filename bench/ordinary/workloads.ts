@@ -10,7 +10,10 @@ export interface Workload {
   readonly isAtClient: boolean;
   /** Stores what the operations read. It runs once for each datacenter. */
   readonly prepare?: ((datacenter: Datacenter) => Promise<void>) | undefined;
-  round(datacenter: Datacenter): Promise<void>;
+  /** Makes the next `count` operations. */
+  run(datacenter: Datacenter, count: number): Promise<void>;
+  /** Closes the connections that `run` has opened. */
+  end(datacenter: Datacenter): void;
 }
 
 interface Operation<C> {
@@ -26,22 +29,27 @@ const http = (at: Program): HttpCaller => new HttpCaller(at);
 const kv = (at: Program, { client }: Datacenter): KvCaller => (client === null ? etcdCaller(at) : http(at));
 
 function load<C extends Caller>(at: "leader" | "client", callers: number, count: number, of: Operation<C>): Workload {
+  // A slice is so short that opening its connections would be a large part of it.
+  const crowds = new WeakMap<Program, C[]>();
   const made = new WeakMap<Datacenter, number>();
   return {
     count,
     runsOnEtcd: at === "leader" && (of.connect as unknown) === kv,
     isAtClient: at === "client",
     prepare: of.prepare,
-    async round(datacenter) {
+    async run(datacenter, more) {
+      const agent = datacenter[at]!;
       let n = made.get(datacenter) ?? 0;
-      const end = n + count;
+      const end = n + more;
       made.set(datacenter, end);
-      const call = async (): Promise<void> => {
-        const caller = of.connect(datacenter[at]!, datacenter);
+      const call = async (caller: C): Promise<void> => {
         while (n < end) await of.run(caller, n++, datacenter);
-        caller.close();
       };
-      await Promise.all(times(callers, call));
+      const connect = (): C[] => times(callers, () => of.connect(agent, datacenter));
+      await Promise.all(crowds.getOrInsertComputed(agent, connect).map(call));
+    },
+    end({ all }) {
+      for (const agent of all) for (const caller of crowds.get(agent) ?? []) caller.close();
     },
   };
 }
@@ -79,13 +87,18 @@ const lockCycle: Operation<HttpCaller> = {
   },
 };
 
+const filling = load("leader", 8, 1000, {
+  connect: kv,
+  run: (caller, n) => caller.putMany(times(100, (key) => [`many/${100 * n + key}`, value(200)])),
+});
+
 const get: Operation<KvCaller> = {
   connect: kv,
   run: (caller) => caller.get(`many/${below(100_000)}`),
-  prepare: load("leader", 8, 1000, {
-    connect: kv,
-    run: (caller, n) => caller.putMany(times(100, (key) => [`many/${100 * n + key}`, value(200)])),
-  }).round,
+  async prepare(datacenter) {
+    await filling.run(datacenter, filling.count);
+    filling.end(datacenter);
+  },
 };
 
 /** 300 nodes, 1,000 services of three instances, and the service `wide` of 100. */
@@ -160,10 +173,10 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Workload>>>
     "put-client": load("client", 32, 3000, put(200, 5000)),
     "put-serial": load("leader", 1, 600, put(200, 5000)),
     "lock-cycle": load("client", 8, 400, lockCycle),
-    "put-4k": load("leader", 32, 2500, put(4000, 1000)),
-    "put-40k": load("leader", 32, 600, put(40_000, 100)),
-    "put-400k": load("leader", 8, 60, put(400_000, 20)),
-    "put-40k-random": load("leader", 32, 600, put(40_000, 100, RANDOM_POOL)),
+    "put-4k": load("leader", 32, 2400, put(4000, 1000)),
+    "put-40k": load("leader", 32, 900, put(40_000, 100)),
+    "put-400k": load("leader", 8, 120, put(400_000, 20)),
+    "put-40k-random": load("leader", 32, 900, put(40_000, 100, RANDOM_POOL)),
   },
   reads: {
     health: load("leader", 32, 5000, health),
