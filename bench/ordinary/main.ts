@@ -2,8 +2,9 @@
 // that reach the disk, and peak memory. It runs the built command, as users do.
 //
 //   npm run build && node bench/ordinary/main.ts --side consul=consul --side etcd=etcd --runtimes node,bun,deno
-//   [--rounds 5] [--only put-40k,watch-client,start] [--secured] [--fresh]
+//   [--rounds 5] [--only put-40k,watch-client,start] [--scale 1] [--secured] [--fresh]
 //
+// `--scale` multiplies the operations of a round, which should take each side about a second.
 // `--fresh` also measures the first round of each row. Only in the first row of a group are the agents wholly new.
 // `--only put-keyed` compares puts with an idempotency key to plain ones. Every side must take such keys.
 import { existsSync, readFileSync, statSync } from "node:fs";
@@ -35,6 +36,7 @@ const { values: flags } = parseArgs({
   options: {
     ...TURN_FLAGS,
     rounds: { type: "string", default: "5" },
+    scale: { type: "string", default: "1" },
     secured: { type: "boolean" },
     fresh: { type: "boolean" },
   },
@@ -69,7 +71,7 @@ const NOT_RUN: Used = { operations: Number.NaN, ms: 0, cpuMs: 0, bytes: 0 };
 async function measure(workload: Workload, at: Datacenter, slices: number = SLICES): Promise<Used> {
   if (at.client === null && !workload.runsOnEtcd) return NOT_RUN;
   if (workload.isAtClient) await routeThroughFollower(at);
-  const operations = Math.ceil(workload.count / slices);
+  const operations = Math.ceil((workload.count * Number(flags.scale)) / slices);
   const before = { cpuMs: cpuMsOf(at), bytes: deviceBytes(), ms: performance.now() };
   await workload.run(at, operations);
   const ms = performance.now() - before.ms;
