@@ -399,10 +399,13 @@ for (const isReadable of [true, false])
     await put(writer, "a");
     await cluster.advance(200);
     await writer.crash();
-    storage.before = () => {};
     await put(await cluster.untilLeader(), "b");
-    await cluster.advance(500);
-    assert.ok(reads > 0);
+    // The log may be compacted before the archive is back.
+    const readsInOutage = reads;
+    storage.before = () => {};
+    await cluster.advance(30_000);
+    assert.ok(readsInOutage > 0);
+    assert.equal(reads, readsInOutage);
     assert.equal(keysOf(await replay(storage.archive())), "a=1 b=1");
     assert.equal(storage.names(/snapshot$/).length, isReadable ? 1 : 2);
   });

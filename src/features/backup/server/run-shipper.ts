@@ -4,6 +4,7 @@ import { shownUrl } from "../../../config/backup.ts";
 import { MachineHost } from "../../../host/machine-host.ts";
 import { pacer } from "../../../host/async-turns.ts";
 import type { Timer } from "../../../host/timers.ts";
+import { areWhole } from "../../../raft/log.ts";
 import type { Entry, LogEntry } from "../../../raft/types.ts";
 import { notLeader } from "../../../rpc/errors.ts";
 import { readBack } from "../../../server/consensus/read-back.ts";
@@ -69,7 +70,8 @@ export class Shipping {
   readonly #term: number;
   /** The state and the log at the start. The log may be compacted before the end of the archive is found. */
   readonly #before: { end: LogPosition; restoredIndex: number; baseTerm: number | null; entries: LogEntry[] };
-  readonly #waitingBytesMax: number;
+  /** Gives the newest of those entries their data, for the same reason. */
+  readonly #readingBack: Promise<void>;
   #writer: RunWriter | null = null;
   #captured: Captured | null = null;
   /** The snapshot that the current run builds on. Null while the next one is being written. */
@@ -99,7 +101,7 @@ export class Shipping {
     };
     this.#lastWrite = this.#before.entries.findLast(({ kind }) => kind === "command")?.index ?? raft.baseIndex;
     const waitingBytesMax = Math.min(config.waitingBytesMax, timers.memory?.cacheBytes ?? Infinity);
-    this.#waitingBytesMax = waitingBytesMax;
+    this.#readingBack = this.#readBack(waitingBytesMax);
     this.#machine = new Shipper({ ...config, waitingBytesMax }, platform.now());
     this.#driver = new MachineHost({
       machine: this.#machine,
@@ -222,6 +224,7 @@ export class Shipping {
     const captured = this.#captured as Captured;
     switch (job.type) {
       case "locate": {
+        await this.#readingBack;
         const continuation = (await this.#resume()) ?? (await this.#continue());
         this.#before.entries = [];
         return { continuation };
@@ -301,7 +304,7 @@ export class Shipping {
     const { position, link } = end;
     // Terms can repeat after a disk is rolled back, so the hash must match too.
     const hash = position.hash === "" ? null : server.group.stateCheck.hashAt(position.logIndex);
-    const backlog = await this.#backlogAfter(position);
+    const backlog = this.#backlogAfter(position);
     if (backlog === null || (hash !== null && hash !== position.hash)) return null;
     const chain = chainOf(run);
     const writer = await this.#begin(
@@ -328,7 +331,7 @@ export class Shipping {
     const bytes = platform.alarmAt === undefined ? null : await platform.blobs.read(SAVED_BLOB);
     if (bytes === null) return null;
     const { place, cursor, snapshot } = decode(bytes) as Saved;
-    const backlog = place === this.#place ? await this.#backlogAfter(cursor.end.position) : null;
+    const backlog = place === this.#place ? this.#backlogAfter(cursor.end.position) : null;
     if (backlog === null) return null;
     this.#writer = new RunWriter(archive, cursor);
     this.#resumed = cursor;
@@ -344,14 +347,14 @@ export class Shipping {
   }
 
   /** The entries from a position to the start of this shipper. Null if they are gone or do not follow from it. */
-  async #backlogAfter(position: LogPosition): Promise<ShippedEntry[] | null> {
+  #backlogAfter(position: LogPosition): ShippedEntry[] | null {
     const { end, entries, baseTerm, restoredIndex } = this.#before;
     const from = entries.length - (end.logIndex - position.logIndex);
     // A recovery from a lost quorum can discard entries that the archive already has.
     if ((from === 0 ? baseTerm : entries[from - 1]?.term) !== position.term) return null;
     if (restoredIndex > position.index) return null;
-    const backlog = await this.#withData(entries.slice(from));
-    if (backlog === null) return null;
+    const backlog = entries.slice(from);
+    if (!areWhole(backlog)) return null;
     const hasJump = end.index - position.index > end.logIndex - position.logIndex;
     let { index } = position;
     return backlog.map((entry) => {
@@ -362,16 +365,21 @@ export class Shipping {
     });
   }
 
-  /** Null if the released entries are more than may wait, or cannot be read. A snapshot then takes their place. */
-  async #withData(entries: readonly LogEntry[]): Promise<Entry[] | null> {
-    const bytes = entries.reduce((sum, entry) => sum + (entry.data === null ? entry.bytes : 0), 0);
-    if (bytes > this.#waitingBytesMax) return null;
-    return await readBack(this.#host.platform.log, entries).catch((error: unknown) => {
-      this.#host.log("warn", "failed to read the entries that the archive lacks; starting from a new snapshot", {
+  /** Reads as many released entries as may wait. If the archive lacks others too, a snapshot takes their place. */
+  async #readBack(bytesMax: number): Promise<void> {
+    const { entries } = this.#before;
+    let bytes = 0;
+    const from = entries.findLastIndex((entry) => entry.data === null && (bytes += entry.bytes) > bytesMax) + 1;
+    try {
+      this.#before.entries = [
+        ...entries.slice(0, from),
+        ...(await readBack(this.#host.platform.log, entries.slice(from))),
+      ];
+    } catch (error) {
+      this.#host.log("warn", "failed to read the log's last entries; if the archive lacks them, a snapshot follows", {
         error: messageOf(error),
       });
-      return null;
-    });
+    }
   }
 
   async #stored({ cursor }: RunWriter): Promise<void> {
