@@ -80,8 +80,8 @@ const cores = Math.min(CORES_MAX, availableParallelism());
 const { results, notes } = await runAll(Array.from({ length: Number(flags.repeat) }, () => round).flat(), {
   cores,
   loops: flags.load ? LOOPS_PER_CORE * availableParallelism() : 0,
-  // Slow tests mostly wait. If a container or our own limit keeps cores from us, their idle time is not ours.
-  watchIdle: suites.includes("slow") && cores === cpus().length ? watchIdleCores : undefined,
+  // Tests that start programs often wait. If a container or our own limit keeps cores from us, their idle time is not ours.
+  watchIdle: suites.some((suite) => suite !== "quick") && cores === cpus().length ? watchIdleCores : undefined,
   refusesSkips: flags["no-skips"],
   keepsGoing: flags["keep-going"],
   decidesBounds,
