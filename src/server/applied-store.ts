@@ -185,7 +185,7 @@ export class AppliedStore {
     if (result.ok || (result.error.code !== "outcome-unknown" && result.error.code !== "migrating"))
       pending?.settle(result);
     else pending?.failed(refused(result.error));
-    for (const part of parts) part.commandDone?.(entry.data.length, changes.length);
+    for (const part of parts) part.commandDone?.(entry.data.length);
   }
 
   /** An entry from version 0.1.0 has no time. This server's clock is used instead, unless it is applied late. */

@@ -22,8 +22,8 @@ export interface ServerPart {
   fenceMoved?(hasFrozenOrThawed: boolean): void;
   /** A command has changed rows. `index` is the store's index. */
   changed?(changes: readonly Change[], topics: readonly string[], index: number): void;
-  /** A command of this size has changed this many rows, and its writer has the result. */
-  commandDone?(bytes: number, changes: number): void;
+  /** A command of this size has been applied, and its writer has the result. */
+  commandDone?(bytes: number): void;
   /** Another store has taken the place of the old one: at the start, from the leader, or by a restore. */
   replaced?(logIndex: number): void;
   /** That store came from an operator's restore. */

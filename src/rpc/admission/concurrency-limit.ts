@@ -6,8 +6,11 @@ const NORMAL_LIMIT = 256;
 const LIMIT_MIN = 8;
 /** A request is on time within twice the latency that it has without a queue, plus this. */
 const QUEUE_MS = 200;
-/** While clients give up, nothing slower is on time. A server's queue may be filled by other agents. */
-const SHEDDING_LATENCY_MS_MAX = 2000;
+/**
+ * While clients give up, nothing slower is on time, since a server's queue may be filled by other agents. Nor does a
+ * slower answer ever raise the limit: answers would come in ever larger groups, until the pauses look like an outage.
+ */
+const SLOW_MS = 2000;
 /** How long a dropped request or a late answer is remembered. */
 const SHEDDING_MS = 5000;
 
@@ -79,14 +82,11 @@ export class ConcurrencyLimit {
   #adjust(nowMs: number, { atMs, weight, ahead }: Started): void {
     const latencyMs = nowMs - atMs;
     if (ahead < LIMIT_MIN || latencyMs < this.#unqueuedMs) this.#unqueuedMs = latencyMs;
-    const onTimeMs = Math.min(
-      2 * this.#unqueuedMs + QUEUE_MS,
-      this.isShedding(nowMs) ? SHEDDING_LATENCY_MS_MAX : Infinity,
-    );
+    const onTimeMs = Math.min(2 * this.#unqueuedMs + QUEUE_MS, this.isShedding(nowMs) ? SLOW_MS : Infinity);
     const limit = Math.max(this.#limit, this.#lowest(nowMs));
     if (latencyMs > onTimeMs) {
       this.#limit = Math.min(limit, (ahead * onTimeMs) / latencyMs);
       this.#lateAtMs = nowMs;
-    } else if (this.#inFlight >= limit) this.#limit = limit + weight;
+    } else if (this.#inFlight >= limit && latencyMs <= SLOW_MS) this.#limit = limit + weight;
   }
 }
