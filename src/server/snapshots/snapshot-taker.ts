@@ -17,19 +17,12 @@ import { LARGE_BYTES } from "../../util/pieces.ts";
 /** At this multiple of a threshold, take a snapshot without waiting for the interval. */
 const THRESHOLD_FACTOR_MAX = 8;
 /**
- * The threshold in bytes. Large entries fill the memory, and transactions take long to replay, however few they are.
+ * The threshold in bytes. However few they are, large entries fill a start's memory, and transactions replay slowly.
  * The log must also exceed the last snapshot's size, so that snapshots do not write more than the log.
  */
 const LOG_BYTES_MIN = 8 * 1024 * 1024;
 /** A threshold above the default raises that in proportion, up to the size at which a snapshot does not wait. */
 const ENTRY_BYTES = 512;
-/**
- * A flood of large values may make the log this many times as long, if they are read back from the disk. They are quick
- * to replay. A start still holds the whole log in memory, but the caches are empty then.
- */
-const RELEASED_FACTOR = 4;
-/** That needs this many times the longer log in free space. */
-const ROOM_FACTOR = 8;
 /** A byte of log costs a follower at least this many times what a byte of a new snapshot costs the leader. */
 const REPLAY_COST = 8;
 /** How long a reply waits for a snapshot. It is well below the time limit of Raft's calls. */
@@ -37,9 +30,7 @@ const PACE_MS = 500;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
-  readonly platform: Pick<Platform, "now" | "blobs" | "memory" | "cacheBytes" | "memoryBytes"> & {
-    readonly log?: Pick<Platform["log"], "large">;
-  };
+  readonly platform: Pick<Platform, "now" | "blobs" | "memory" | "cacheBytes" | "memoryBytes">;
   readonly timers: Timers;
   readonly instruments: ServerInstruments;
   readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
@@ -55,12 +46,8 @@ export class SnapshotTaker implements ServerPart {
   #saving: Promise<void> | null = null;
   /** Bytes applied since the last successful snapshot started. */
   #logBytes = 0;
-  /** The part of them that consists of large values, which the log releases. */
-  #releasedBytes = 0;
   /** What `#logBytes` was when the snapshot in progress started. */
   #savingBytes = 0;
-  /** Whether the disk had room for a longer log at the last look. */
-  #hasRoom = false;
   /** The log cannot be read up to this index, so a snapshot must cover it. */
   #unreadableIndex = 0;
   /** The size of the last snapshot. */
@@ -79,7 +66,6 @@ export class SnapshotTaker implements ServerPart {
     const { timers, store, snapshotIntervalMs } = this.#host;
     // Table storage is compacted without a snapshot file.
     if (store.isStored) return;
-    void this.#lookForRoom();
     this.#timer = timers.after(snapshotIntervalMs, () => {
       this.started();
       if (this.#isDue(1) || this.#isUncovered) void this.take();
@@ -105,13 +91,6 @@ export class SnapshotTaker implements ServerPart {
     return this.#unreadableIndex > this.#host.consensus().raft.snapshotIndex;
   }
 
-  async #lookForRoom(): Promise<void> {
-    const { platform } = this.#host;
-    if (platform.log?.large === undefined) return;
-    const freeBytes = (await platform.blobs.freeBytes?.().catch(() => null)) ?? 0;
-    this.#hasRoom = freeBytes >= ROOM_FACTOR * RELEASED_FACTOR * logBytesMax(platform);
-  }
-
   /** Entries applied since the last snapshot. */
   get #grown(): number {
     const { store, consensus } = this.#host;
@@ -130,16 +109,12 @@ export class SnapshotTaker implements ServerPart {
     const configured = Math.min(snapshotThreshold * ENTRY_BYTES, LOG_BYTES_MIN * THRESHOLD_FACTOR_MAX);
     const raised = configured > LOG_BYTES_MIN ? configured : 0;
     const fitting = Math.min(LOG_BYTES_MIN * factor, logBytesMax(platform));
-    const spared = factor > 1 && this.#hasRoom ? this.#releasedBytes * (1 - 1 / RELEASED_FACTOR) : 0;
-    if (this.#logBytes - spared > fitting && this.#logBytes > Math.max(raised, this.#snapshotBytes)) return true;
+    if (this.#logBytes > Math.max(fitting, raised, this.#snapshotBytes)) return true;
     return this.#grown >= snapshotThreshold * (store.isStored ? 1 : factor);
   }
 
-  commandDone(bytes: number, changes: number = 1): void {
+  commandDone(bytes: number): void {
     this.#logBytes += bytes;
-    // A transaction of many small changes is released too, but it is slow to replay.
-    if (changes > 0 && bytes / changes >= (this.#host.platform.log?.large?.bytesMin ?? Infinity))
-      this.#releasedBytes += bytes;
     // Each entry is judged alone, because a server that sleeps forgets the sum, and loads its log when it wakes.
     const isLarge = bytes > (cacheSize(this.#host.platform.memory, "log", this.#host.snapshotThreshold) ?? Infinity);
     if (!this.#hasFailed && this.#saving === null && (isLarge || this.#isDue(THRESHOLD_FACTOR_MAX))) void this.take();
@@ -185,7 +160,6 @@ export class SnapshotTaker implements ServerPart {
 
   async #save(): Promise<void> {
     this.#savingBytes = this.#logBytes;
-    const releasedBytes = this.#releasedBytes;
     const { platform, timers, instruments, store, log } = this.#host;
     try {
       const point = this.#point;
@@ -196,8 +170,6 @@ export class SnapshotTaker implements ServerPart {
       this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);
       const endedMs = platform.now();
       this.#logBytes -= this.#savingBytes;
-      this.#releasedBytes -= releasedBytes;
-      void this.#lookForRoom();
       this.#hasFailed = false;
       store.recorder?.snapshotTaken();
       this.#host.taken(point);
