@@ -150,7 +150,9 @@ export class Reference implements Checker {
     if (from > this.logIndex + 1)
       sim.fail(this.name, `${node.name} holds ${from - 1} by a snapshot, but only ${this.logIndex} was ever committed`);
     // Usually the first server to commit an entry extends the log, and the others are only compared.
-    for (const held of from <= commit ? raft.outlineBetween(from, commit) : []) {
+    // Servers of 0.8.0 release no entries, and have only `entriesBetween`.
+    const between = "outlineBetween" in raft ? "outlineBetween" : "entriesBetween";
+    for (const held of from <= commit ? raft[between](from, commit) : []) {
       const entry = held.data === null ? (node as SeamNode).disk.durable.between?.(held.index, held.index)[0] : held;
       if (entry?.term !== held.term)
         return sim.fail("durability", `${node.name} has released entry ${held.index}, which is not on its disk`);
