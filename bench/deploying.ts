@@ -113,7 +113,7 @@ async function compare(instances: number): Promise<void> {
 
   const limiters = new Map<Side, ReturnType<typeof createRateLimiter>>();
   for (const side of sides.values()) {
-    const options = { prefix: "limits/", limit: 1000, windowMs: 3_600_000, timeoutMs: 30_000 };
+    const options = { prefix: "limits/", limit: 1000, windowMs: 3_600_000, timeoutMs: 20_000 };
     const limiter = createRateLimiter(createClient({ address: side.address }), options);
     limiters.set(side, limiter);
     await inCrowd(instances, (n) => limiter.hit(`name-${n}`));
