@@ -117,8 +117,7 @@ export async function within<T>(
         () => over.signal.aborted || stop(late(`no answer within ${Math.round(ms)} ms`)),
       );
     task(inner.signal).then(resolve, reject);
-    // Without a reason, the runtime would make an error with a stack.
-  }).finally(() => over.abort(0));
+  }).finally(() => over.abort());
 }
 
 /** Returns a signal that aborts when either signal does. */
