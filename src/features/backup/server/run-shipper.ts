@@ -70,7 +70,7 @@ export class Shipping {
   readonly #term: number;
   /** The state and the log at the start. The log may be compacted before the end of the archive is found. */
   readonly #before: { end: LogPosition; restoredIndex: number; baseTerm: number | null; entries: LogEntry[] };
-  /** Gives the newest of those entries their data, for the same reason. */
+  /** Released entries would be lost in such a compaction, so they are read back at the start. */
   readonly #readingBack: Promise<void>;
   #writer: RunWriter | null = null;
   #captured: Captured | null = null;
