@@ -112,8 +112,9 @@ export class RequestBodies implements HeaderRoom {
   read(sender: BodySender, limitBytes: number): Promise<Uint8Array> {
     const { request } = sender.caller;
     const declared = Number(request.header("content-length") ?? Number.NaN);
-    if (declared <= SMALL_BODY_BYTES || declared > limitBytes) return request.body(limitBytes);
-    return declared > 0 ? this.#reserve(sender, declared, limitBytes) : this.#readUnsized(sender, limitBytes);
+    const whole = (): Promise<Uint8Array> => request.body(limitBytes);
+    if (declared <= SMALL_BODY_BYTES || declared > limitBytes) return whole();
+    return declared > 0 ? this.#reserve(sender, declared, whole) : this.#readUnsized(sender, limitBytes);
   }
 
   /**
@@ -190,8 +191,7 @@ export class RequestBodies implements HeaderRoom {
     this.#wait(upload);
   }
 
-  #reserve(sender: BodySender, bytes: number, limitBytes: number): Promise<Uint8Array> {
-    const read = (): Promise<Uint8Array> => sender.caller.request.body(limitBytes);
+  #reserve(sender: BodySender, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const upload = this.#begin(sender, bytes, read);
     this.#wait(upload);
     // A body that is here already takes no more steps than a small one, which could otherwise pass it.

@@ -64,7 +64,6 @@ async function putKey(c: Context): Promise<Reply> {
   const key = c.requireTail("Missing key name");
   let warning = checkKey(c, key);
   const args: KvPutArgs = { key, value: NOTHING, flags: 0 };
-  let ttlMs: number | null = null;
   if (query.text !== "") {
     const conflict = conflicting(c, "cas", "acquire", "release");
     if (conflict !== null) return conflict;
@@ -79,30 +78,23 @@ async function putKey(c: Context): Promise<Reply> {
     c.caller.isUrgent = release !== null;
     const ttlName = query.pairs.find(([name]) => isTtlName(name))?.[0];
     if (ttlName !== undefined) {
-      if (acquire === null && release === null) ttlMs = askedTtl(c, ttlName);
+      if (acquire === null && release === null) return await putExpiring(c, args, ttlName, warning);
       // Consul ignores it too, and the session decides when the lock ends.
-      else warning ??= "The ttl was ignored, because a lock cannot have one: give the session a TTL";
+      warning ??= "The ttl was ignored, because a lock cannot have one: give the session a TTL";
     }
   }
-  try {
-    args.value = await c.body(c.agent.config.kvMaxValueBytes);
-  } catch (error) {
-    throw asValueError(c, error);
-  }
-  if (ttlMs !== null) return expiringReply(await c.command(kvPutExpiring, { ...args, ttlMs }), warning);
+  args.value = await valueOf(c);
   const written = await c.command(kvPut, args);
   if (warning !== null) return jsonReply(String(written), [WARNING, warning]);
   return boolReply(written);
 }
 
 /** @param name a parameter that asks for a TTL, perhaps as in another store */
-function askedTtl(c: Context, name: string): number {
+async function putExpiring(c: Context, args: KvPutArgs, name: string, warning: string | null): Promise<Reply> {
   const ttl = c.query.get("ttl");
   if (ttl === null) throw invalid(`Unknown parameter ${JSON.stringify(name.slice(0, 64))}: use ttl, and ${TTL_HINT}`);
-  return ttlOf(ttl);
-}
-
-function expiringReply(deadlineMs: number | false, warning: string | null): Reply {
+  const ttlMs = ttlOf(ttl);
+  const deadlineMs = await c.command(kvPutExpiring, { ...args, value: await valueOf(c), ttlMs });
   const headers = deadlineMs === false ? [] : [EXPIRES_AT, expiresAt(deadlineMs)];
   if (warning !== null) headers.push(WARNING, warning);
   return jsonReply(String(deadlineMs !== false), headers);
@@ -135,17 +127,20 @@ const NOTHING = new Uint8Array(0);
 const WARNING = "X-Consul-Kv-Warning";
 const EXPIRES_AT = "X-Proconsul-Expires-At";
 
-/** Gives the refusal of a large value Consul's words. */
-function asValueError(c: Context, error: unknown): unknown {
-  if (!(error instanceof OperationalError) || error.code !== "payload-too-large") return error;
+async function valueOf(c: Context): Promise<Uint8Array> {
   const max = c.agent.config.kvMaxValueBytes;
-  const declared = Number(c.request.header("content-length") ?? 0);
-  return new OperationalError(
-    "payload-too-large",
-    declared > max
-      ? `Request body(${declared} bytes) too large, max size: ${max} bytes. See https://developer.hashicorp.com/docs/agent/config/config-files#kv_max_value_size.`
-      : `Request body too large. Max allowed is ${max} bytes.`,
-  );
+  try {
+    return await c.body(max);
+  } catch (error) {
+    if (!(error instanceof OperationalError) || error.code !== "payload-too-large") throw error;
+    const declared = Number(c.request.header("content-length") ?? 0);
+    throw new OperationalError(
+      "payload-too-large",
+      declared > max
+        ? `Request body(${declared} bytes) too large, max size: ${max} bytes. See https://developer.hashicorp.com/docs/agent/config/config-files#kv_max_value_size.`
+        : `Request body too large. Max allowed is ${max} bytes.`,
+    );
+  }
 }
 
 /**
