@@ -93,14 +93,13 @@ export class RequestLimits {
    */
   admit({ endpoint }: AnyRequest): void {
     if (!this.isOn || EXEMPT.test(endpoint.name)) return;
-    const isWrite = endpoint.kind === "action" ? endpoint.isWrite : endpoint.kind === "command";
-    const error = this.refusal(isWrite ? "write" : "read", endpoint.name);
+    const error = this.refusal(isWrite(endpoint) ? "write" : "read", endpoint.name);
     if (error !== null) throw error;
   }
 
-  /** Takes back the `admit` of a query that was not answered, and that will be counted when it comes again. */
+  /** Takes back the `admit` of a request that was sent back, and that will be counted when it comes again. */
   sentBack({ endpoint }: AnyRequest): void {
-    if (!EXEMPT.test(endpoint.name)) this.#read?.bucket.giveBack();
+    if (!EXEMPT.test(endpoint.name)) (isWrite(endpoint) ? this.#write : this.#read)?.bucket.giveBack();
   }
 
   #rate(perSecond: number, burst: number, status: number, message: string): Rate | null {
@@ -109,3 +108,6 @@ export class RequestLimits {
     return { bucket: new TokenBucket(perSecond, burst, this.#now()), error };
   }
 }
+
+const isWrite = (endpoint: AnyRequest["endpoint"]): boolean =>
+  endpoint.kind === "action" ? endpoint.isWrite : endpoint.kind === "command";

@@ -133,17 +133,21 @@ async function relayWrites(
   writes: readonly unknown[][],
   items: readonly Uint8Array[],
 ): Promise<BatchOutcome[]> {
-  const passed: number[] = [];
+  const passed: { at: number; request: AnyRequest }[] = [];
   const outcomes = writes.map((fields, at): BatchOutcome => {
     try {
-      if (admitWrite(host, fields) !== null) passed.push(at);
+      const request = admitWrite(host, fields);
+      if (request !== null) passed.push({ at, request });
       return null;
     } catch (error) {
       return errors.errorReply(error);
     }
   });
-  const results = passed.length === 0 ? [] : await host.route.batcher.relay(passed.map((at) => items[at]!));
-  for (let at = 0; at < passed.length; at += 1) outcomes[passed[at]!] = results[at]!;
+  const results = passed.length === 0 ? [] : await host.route.batcher.relay(passed.map(({ at }) => items[at]!));
+  passed.forEach(({ at, request }, place) => {
+    outcomes[at] = results[place]!;
+    if (outcomes[at] === null) host.route.limits.sentBack(request);
+  });
   return outcomes;
 }
 

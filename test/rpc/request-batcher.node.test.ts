@@ -249,6 +249,11 @@ test("a server's rate limits count each request once", async (t) => {
   limit(0.2);
   assert.deepEqual((await statuses(gets())).sort(), ["200", "200", "429", "429"]);
   assert.deepEqual(await statuses(creates("x", "new/")), ["200", "200", "503", "503"]);
+  // The leader sends these writes back, so each comes to the follower twice.
+  limit(0.4);
+  const relay = t.mock.method(follower.running!.agent.route.batcher, "relay", async (items) => items.map(() => null));
+  assert.deepEqual(await statuses(creates("x", "back/")), all("200"));
+  assert.equal(relay.mock.callCount(), 1);
 });
 
 test("a server checks the form and size of a batch, and passes on no follower's", async (t) => {
