@@ -2,8 +2,7 @@
 // request, like the doorkeeper of TinyLFU (https://arxiv.org/abs/1512.00727).
 import { fnv1a32 } from "./fnv.ts";
 
-/** Of random requests for 100,000 keys, one in 200 then counts as repeated. */
-const SLOT_BITS = 9;
+const SLOT_BITS = 12;
 
 export class RecentKeys {
   readonly #hashes = new Int32Array(1 << SLOT_BITS);
