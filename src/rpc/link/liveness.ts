@@ -38,6 +38,8 @@ const UNHEARD_BYTES = 1024 * 1024;
 export const LARGE_BYTES: number = 16 * 1024;
 /** After a stall of this agent, the time in which it reads what has arrived meanwhile. */
 const LISTEN_MS_MAX = 1000;
+/** A longer round trip is more likely a stall than a distance. */
+const DOUBTFUL_TRIP_MS = 1000;
 
 /** One call, from its start until `end`. */
 export class TrackedCall implements CallTracker {
@@ -78,7 +80,7 @@ export class TrackedCall implements CallTracker {
     this.#carrier = carrier;
     this.#carriedMs = this.#timers.now;
     this.#timers.cancel(this.#timer);
-    this.#timer = this.#timers.after(this.#leftMs(), () => this.#check());
+    this.#checkAfter(this.#leftMs());
   }
 
   sent(): void {
@@ -157,6 +159,15 @@ export class TrackedCall implements CallTracker {
       this.#hasListened = true;
       leftMs = Math.min(LISTEN_MS_MAX, Math.max(1, timers.now - this.#timer!.at));
     }
-    this.#timer = timers.after(leftMs, () => this.#check());
+    this.#checkAfter(leftMs);
+  }
+
+  /**
+   * An agent that was frozen measures the freeze as a round trip, and gives its next calls up to 15 s more. The link
+   * soon knows better, so such a call looks at its deadline again, instead of sleeping until then.
+   */
+  #checkAfter(leftMs: number): void {
+    const isDoubtful = (this.link.roundTripMs ?? 0) > DOUBTFUL_TRIP_MS;
+    this.#timer = this.#timers.after(isDoubtful ? Math.min(leftMs, DOUBTFUL_TRIP_MS) : leftMs, () => this.#check());
   }
 }

@@ -53,6 +53,14 @@ for (const [roundTripMs, seconds] of [
       assert.equal(start({ kind: "bulk" }, { roundTripMs, bytes }).run(60_000), seconds);
   });
 
+// From the simulator's seed 52691195, with --seconds 100: a thawed leader then committed nothing for 17 s.
+test("a call that began after a stall is given up by the round trip that the link has measured since", () => {
+  const { link, run } = start({ kind: "bulk", workMs: 2000 }, { roundTripMs: 7000 });
+  assert.equal(run(500), null);
+  link.measured(0);
+  assert.equal(run(60_000), 2);
+});
+
 test("a large call lasts as long as it moves, and fails soon after it stops", () => {
   const { run } = start({ kind: "bulk", workMs: 2000 }, { bytes: 4 * MB });
   assert.equal(
