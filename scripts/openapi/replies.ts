@@ -21,7 +21,7 @@ import type { RecoveryFileFacts } from "../../src/doctor/facts.ts";
 import type { IssuedRecoveryFile } from "../../src/features/setup/rebuild/routes.ts";
 import type { LockOutReport } from "../../src/types/lock-out.ts";
 import type { Availability } from "../../src/types/availability.ts";
-import type { History, UndoPreview } from "../../src/types/journal.ts";
+import type { History, KeyDeletions, UndoPreview } from "../../src/types/journal.ts";
 import type { BatchAnswer } from "../../src/types/read-batch.ts";
 import type { Restored } from "../../src/types/restore-access.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
@@ -281,6 +281,7 @@ export interface Replies {
   "GET /v1/history/session/{session}": History;
   "GET /v1/history/availability/{service}": Availability;
   "DELETE /v1/history/kv/{key}": true;
+  "GET /v1/history/deleted/kv/{key}": KeyDeletions;
   "GET /v1/history/undo/kv/{key}": UndoPreview;
   "PUT /v1/history/undo/kv/{key}": boolean;
   "PUT /v1/history/undo/restore": boolean;

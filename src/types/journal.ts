@@ -83,3 +83,33 @@ export interface UndoPreview {
   /** The keys and prefixes whose old values the journal lacks. The undo leaves them as they are. */
   Skipped: { Key: string; Recurse: boolean }[];
 }
+
+/** Keys of one folder that were deleted together, and have not come back. */
+export interface KeyDeletion {
+  /** Its first and last write. Just before the first, each key had the value with which it was deleted. */
+  FirstIndex: number;
+  LastIndex: number;
+  /** Of the first write, in RFC 3339. */
+  Time: string;
+  By?: JournalAuthor;
+  /** The number of keys. */
+  Missing: number;
+  /** How many of them the journal has no value for. */
+  Lacking: number;
+  /** Up to three of them, or all with `?keys`. */
+  Keys: string[];
+}
+
+/** The deletions in one stretch of the journal. */
+export interface KeyDeletions {
+  /** The twenty largest, newest first. */
+  Deletions: KeyDeletion[];
+  /** The number of other deletions. */
+  Unlisted: number;
+  /** How far back the search could go. */
+  Reached: { Index: number; Time: string };
+  /** The `until` of the next search, or null if nothing older is left. */
+  Next: number | null;
+  /** The journal has dropped changes that may have been deletions. */
+  Thinned?: true;
+}

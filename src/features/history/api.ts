@@ -2,6 +2,7 @@
 import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Api } from "../../http/feature.ts";
 import { historyAvailability } from "./availability/query.ts";
+import { historyDeletions } from "./deletions/query.ts";
 import * as searches from "./endpoints/search-undo-forget.ts";
 import * as journal from "./endpoints/journal-stream.ts";
 import * as keptKeys from "./endpoints/keys-for-undo.ts";
@@ -13,5 +14,5 @@ import { historyWatches } from "./routes/watches.ts";
 export const historyApi: Api = {
   routes: historyRoutes,
   watches: historyWatches,
-  endpoints: [...endpointsIn(searches, journal, keptKeys), historyAvailability, restoreUndo],
+  endpoints: [...endpointsIn(searches, journal, keptKeys), historyAvailability, historyDeletions, restoreUndo],
 };

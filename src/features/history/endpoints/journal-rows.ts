@@ -122,7 +122,8 @@ export class RowCollector {
   }
 }
 
-function authorOf(by: Author): JournalAuthor {
+/** An author as the API shows it. */
+export function authorOf(by: Author): JournalAuthor {
   if (typeof by === "string") return { Reason: by };
   const [Accessor, Address, Agent] = by;
   return { ...(Accessor !== "" && { Accessor }), ...(Address !== "" && { Address }), ...(Agent !== "" && { Agent }) };
@@ -131,7 +132,8 @@ function authorOf(by: Author): JournalAuthor {
 const seesAcls = (rights: Rights): boolean => rights.allows("acl", "", "read");
 
 /** Like a listing, the journal reveals keys that the client did not name, so it needs the same permission. */
-const listsKey = (rights: Rights, { Key }: KVEntry): boolean => seesKey(rights, Key) && rights.meets(toList(Key));
+export const listsKey = (rights: Rights, { Key }: Pick<KVEntry, "Key">): boolean =>
+  seesKey(rights, Key) && rights.meets(toList(Key));
 
 const SEES: Record<JournalRowKind, (rights: Rights, record: never) => boolean> = {
   kv: listsKey,
@@ -243,7 +245,8 @@ export function withoutOldValues<P extends { readonly rows: readonly JournalRow[
   return { ...page, rows };
 }
 
-function visibleAuthor(by: JournalAuthor, rights: Rights, state: StateStore): JournalAuthor {
+/** Leaves out the machine that the token may not see, and adds the name of the author's token if it may. */
+export function visibleAuthor(by: JournalAuthor, rights: Rights, state: StateStore): JournalAuthor {
   const { Address: _address, Agent, ...rest } = by;
   const shown = Agent !== undefined && seesNode(rights, Agent) ? by : rest;
   const Name = by.Accessor !== undefined && seesAcls(rights) ? state.aclToken(by.Accessor).value?.Description : "";

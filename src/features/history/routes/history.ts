@@ -20,6 +20,7 @@ import type { KVEntry } from "../../../types/records.ts";
 import { equal } from "../../../util/bytes.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { historyAvailability } from "../availability/query.ts";
+import { historyDeletions } from "../deletions/query.ts";
 import {
   checkUndoSize,
   hasNewHolder,
@@ -62,6 +63,14 @@ export const historyRoutes: readonly RouteRow[] = [
     params: ["node", "id", "stale", "consistent"],
     summary: "Sums up the health of a service or an instance over the last day and the last week",
     handle: availability,
+  },
+  {
+    method: "GET",
+    path: "/v1/history/deleted/kv/*",
+    tail: "key",
+    params: ["since", "until", "keys", "stale", "consistent"],
+    summary: "Lists the recent deletions in a folder whose keys have not come back",
+    handle: deletions,
   },
   {
     method: "DELETE",
@@ -134,6 +143,17 @@ async function availability(c: Context): Promise<Reply> {
     historyAvailability,
     { service, node, id },
     { form: "", encode: (answer, headers) => c.reply(answer.availability, 200, headers) },
+    { shared: false },
+  );
+}
+
+async function deletions(c: Context): Promise<Reply> {
+  const { query, tail: prefix } = c;
+  refuseBlocked(blockedPaths(c), `/v1/kv/${prefix}`, true);
+  return await c.read(
+    historyDeletions,
+    { prefix, since: query.get("since") ?? "", until: query.get("until") ?? "", hasAllKeys: query.has("keys") },
+    { form: "", encode: (answer, headers) => c.reply(answer, 200, headers) },
     { shared: false },
   );
 }
