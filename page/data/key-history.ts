@@ -1,10 +1,9 @@
-// Reads earlier values and deleted keys from the journal, and writes them back.
+// Reads a key's earlier values from the journal, and writes them back.
 import type { ChangesRow } from "../../src/causes/changes.ts";
 import type { KeyFields } from "../../src/types/key-fields.ts";
-import type { History, UndoPreview } from "../../src/types/journal.ts";
-import { type Deletion, lastDeletion, missingOf } from "../model/deletions.ts";
+import type { History } from "../../src/types/journal.ts";
 import type { KeyEntry } from "../model/keys.ts";
-import { clockTime, count } from "../model/words.ts";
+import { clockTime } from "../model/words.ts";
 import { api, get, inTime } from "./agent.ts";
 import { writeKeys } from "./key-writes.ts";
 import { pathOf } from "./keys.ts";
@@ -55,37 +54,3 @@ export async function restoreValue(key: string, old: EarlierValue, stored: KeyEn
 
 /** A page of a history, with the fields that the web UI reads. */
 export type ChangesPage = Omit<History, "Rows"> & { Rows: ChangesRow[] };
-
-const DELETION_PAGE = 1000;
-const DELETION_PAGES_MAX = 20;
-
-/** The keys below a folder that were last deleted together. Null if the history has none, or there is no history. */
-export async function readLastDeletion(folder: string): Promise<Deletion | null> {
-  let rows: ChangesRow[] = [];
-  let until: number | undefined;
-  for (let pages = 1; ; pages++) {
-    const query = { recurse: true, limit: DELETION_PAGE, until };
-    const page = await get<ChangesPage | null>(`history/${pathOf(folder)}`, query, null);
-    rows = rows.concat(page?.Rows ?? []);
-    const found = lastDeletion(rows);
-    if (!found || found.isWhole || !page?.Next || pages === DELETION_PAGES_MAX) return found;
-    until = page.Next;
-  }
-}
-
-/** Brings back those keys of a deletion that are still missing. */
-export async function restoreFolder(folder: string, deletion: Deletion): Promise<void> {
-  const [{ Entries }, names] = await Promise.all([
-    get<UndoPreview>(`history/undo/${pathOf(folder)}`, { to: deletion.first.Index - 1 }),
-    get<string[]>(pathOf(folder), { keys: true }, []),
-  ]);
-  const missing = missingOf(deletion, names);
-  const old = Entries.filter(({ Key }) => missing.has(Key));
-  const lost = missing.size - old.length;
-  const lacking = lost > 0 ? ` The history lacks the values of ${count(lost, "key")}.` : "";
-  if (old.length === 0) throw new Error(`Nothing was written.${lacking || " The keys are already back."}`);
-  await writeKeys(
-    `Restored ${count(old.length, "key")} below ${folder}${lacking && `.${lacking}`}`,
-    old.map(({ Key, Value, Flags }) => ({ key: Key, before: null, after: { Value, Flags } })),
-  );
-}

@@ -48,7 +48,7 @@ export function stepsOf(batch: readonly KeyEdit[]): Step[] {
   return steps.filter(({ operations }) => operations.length > 0);
 }
 
-/** Returns the new index and deadline of each written key. @throws Refused */
+/** Returns the new index and deadline of each written key, and the whole entry of one that was read. @throws Refused */
 export async function commit(steps: readonly Step[]): Promise<Map<string, KeyEntry>> {
   const operations = steps.flatMap((step) => step.operations);
   const [first] = operations;

@@ -18,15 +18,18 @@ export interface KeyEdit {
   readonly key: string;
   readonly before: KeyEntry | null;
   readonly after: KeyContent | null;
+  /** For a deletion: whatever the key holds is read and deleted in one step, unless its lock has changed. */
+  readonly readsFirst?: boolean;
 }
 
 export interface KeyOperation {
-  Verb: "cas" | "cas-expiring" | "check-index" | "set" | "delete-cas";
+  Verb: "cas" | "cas-expiring" | "check-index" | "set" | "delete-cas" | "check-session" | "get" | "delete";
   Key: string;
   Index?: number;
   Value?: string;
   Flags?: Uint64;
   TTL?: string;
+  Session?: string;
 }
 
 const TTL_MS_MIN = 1000;
@@ -44,6 +47,12 @@ const removesDeadline = ({ before, after }: KeyEdit): boolean => after?.ExpiresA
 export function operationsOf(edit: KeyEdit, nowMs: number): KeyOperation[] {
   const { key: Key, before, after } = edit;
   const Index = before?.ModifyIndex ?? 0;
+  if (edit.readsFirst)
+    return [
+      { Verb: "check-session", Key, Session: before?.Session ?? "" },
+      { Verb: "get", Key },
+      { Verb: "delete", Key },
+    ];
   if (after === null) return [{ Verb: "delete-cas", Key, Index }];
   const write = { Key, Value: after.Value ?? undefined, Flags: after.Flags };
   const expiring = (ms: number): KeyOperation[] => [{ Verb: "cas-expiring", ...write, Index, TTL: `${ms}ms` }];
@@ -105,8 +114,8 @@ export function batchesOf(edits: readonly KeyEdit[]): KeyEdit[][] {
   let chars = Infinity;
   let operations = 0;
   for (const edit of edits) {
-    const weight = edit.key.length * 3 + (edit.after?.Value?.length ?? 0);
-    const needed = removesDeadline(edit) ? 2 : 1;
+    const weight = edit.key.length * 3 + ((edit.readsFirst ? edit.before : edit.after)?.Value?.length ?? 0);
+    const needed = edit.readsFirst ? 3 : removesDeadline(edit) ? 2 : 1;
     if (chars + weight > TRANSACTION_CHARS_MAX || operations + needed > OPERATIONS_MAX) {
       batches.push([]);
       [chars, operations] = [0, 0];

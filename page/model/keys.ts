@@ -15,6 +15,14 @@ export interface KeyEntry {
 export const isFolder = (name: string): boolean => name === "" || name.endsWith("/");
 export const parentOf = (name: string): string => name.replace(/[^/]*\/?$/, "");
 
+/** The deepest folder that has all these keys. For a single key, that key. */
+export function commonPrefix(keys: readonly string[]): string {
+  let prefix = keys[0] ?? "";
+  for (const key of keys)
+    while (key !== prefix && !(isFolder(prefix) && key.startsWith(prefix))) prefix = parentOf(prefix);
+  return prefix;
+}
+
 /** The folders that lead to a name, and the name itself: "a/", "a/b/", "a/b/c". */
 export const trailOf = (name: string): string[] =>
   [...name.matchAll(/[^/]*\/|[^/]+/g)].map((part) => name.slice(0, part.index + part[0].length));

@@ -1,44 +1,90 @@
 // What a folder's table does not show: keys that were deleted, and a value at the folder's own name.
-import { useMemo } from "preact/hooks";
-import { timeOf } from "../../src/causes/changes.ts";
-import { readLastDeletion, restoreFolder } from "../data/key-history.ts";
+import { useMemo, useState } from "preact/hooks";
+import { authorOf } from "../../src/causes/changes.ts";
+import type { KeyDeletion } from "../../src/types/journal.ts";
+import { messageOf, statusOf } from "../data/agent.ts";
+import { readDeletions, restoreDeletion } from "../data/deletions.ts";
 import { readEntry } from "../data/keys.ts";
 import { useCalm, useRead } from "../data/reads.ts";
 import { canWrite } from "../data/rights.ts";
 import { journal, lastChangeMs } from "../data/store.ts";
-import { isDeletion, missingOf } from "../model/deletions.ts";
 import { hexOf, textOf } from "../model/keys.ts";
-import { clockTime, count } from "../model/words.ts";
+import { clockTime, count, exactTime, numbers } from "../model/words.ts";
 import { Viewer } from "./editor.tsx";
+import { HeldList } from "./held-list.tsx";
 import { Bar, Button, Secret } from "./parts.tsx";
 
 const REFRESH_MS = 600_000;
+const DELETIONS_SHOWN = 3;
+/** Each "Look further" multiplies the number of searches by this. */
+const FURTHER = 5;
 
-/** `below` has the names of all keys in the folder. */
-export function DeletedKeys({ folder, below }: { folder: string; below: readonly string[] }) {
-  const { rows } = journal.value.history;
-  // Reading a folder's history is costly, so it takes a sign: the folder is empty, or one write has deleted several keys.
-  const wiped = useMemo(
+export function DeletedKeys({ folder }: { folder: string }) {
+  const [searches, setSearches] = useState(1);
+  const [isUnfolded, unfold] = useState(false);
+  // A write with too many rows to stream may have reached this folder too.
+  const lastIndex = useMemo(
     () =>
-      rows
-        .filter((row) => isDeletion(row) && row.Key.startsWith(folder))
-        .findLast((row, at, all) => row.Index === all[at - 1]?.Index)?.Index,
+      journal.value.history.rows.findLast(
+        ({ Kind, Key, Before, After, Incomplete }) =>
+          Incomplete || (Kind === "kv" && !(Before && After) && Key.startsWith(folder)),
+      )?.Index,
     [journal.value],
   );
-  const sign = useCalm(below.length === 0 ? `empty ${wiped}` : wiped);
-  const { value: deletion } = useRead(folder, async () => (sign ? readLastDeletion(folder) : null), sign, REFRESH_MS);
-  const missing = useMemo(() => deletion && missingOf(deletion, below).size, [deletion, below]);
-  if (!deletion || !missing) return null;
+  // A long search is too costly to repeat whenever an app creates a key.
+  const version = `${searches} ${useCalm(searches === 1 && lastIndex)}`;
+  const { value: found, error } = useRead(folder, () => readDeletions(folder, searches), version, REFRESH_MS);
+  // The agent has no history, or the token may not list this folder. The table says so.
+  if (found === null || [403, 501].includes(statusOf(error))) return null;
+  if (found === undefined)
+    return error === undefined ? null : <p class="foot">Cannot look for deleted keys. {messageOf(error)}</p>;
+  const { deletions, unlisted, reachedMs, hasMore, isThinned } = found;
+  const largest = deletions.toSorted((a, b) => b.Missing - a.Missing).slice(0, isUnfolded ? Infinity : DELETIONS_SHOWN);
+  const shown = deletions.filter((each) => largest.includes(each));
   return (
-    <div class="note">
-      <p>
-        {count(missing, "key was", "keys were")} deleted here at {clockTime(timeOf(deletion.first))}. The history has no
-        expiring keys and no locks.
-      </p>
-      {canWrite("key", folder) && (
-        <Button run={() => restoreFolder(folder, deletion)}>Restore {count(missing, "key")}</Button>
+    <section aria-label="Deleted keys" class={shown.length > 0 ? "note" : ""}>
+      {shown.length > 0 && (
+        <HeldList rows={shown} keyOf={({ FirstIndex }) => FirstIndex}>
+          {(each) => <Offer folder={folder} of={each} />}
+        </HeldList>
       )}
-    </div>
+      <p class="searched dim">
+        {shown.length > 0 ? "The history was searched" : "No deleted keys were found in the history,"} back to{" "}
+        {clockTime(reachedMs)}
+        {hasMore ? ". " : ", where it begins. "}
+        {shown.length > 0 && "It has no expiring keys and no locks. "}
+        {isThinned && "It has dropped some changes of this folder. "}
+        {isUnfolded && unlisted > 0 && `${count(unlisted, "smaller deletion is", "smaller deletions are")} not shown. `}
+        {shown.length < deletions.length && (
+          <Button run={() => unfold(true)}>Show {count(deletions.length - shown.length, "smaller deletion")}</Button>
+        )}{" "}
+        {hasMore &&
+          (found.searches < searches ? (
+            "Searching…"
+          ) : (
+            <Button run={() => setSearches(FURTHER * searches)}>Look further</Button>
+          ))}
+      </p>
+    </section>
+  );
+}
+
+function Offer({ folder, of }: { folder: string; of: KeyDeletion }) {
+  const { Missing, Lacking, Keys, Time } = of;
+  const names = Keys.map((key) => key.slice(folder.length) || key).join(", ");
+  const author = authorOf(of);
+  return (
+    <>
+      <p>
+        {count(Missing, "key was", "keys were")} deleted at {exactTime(Date.parse(Time))}
+        {author && ` ${author}`}: {names}
+        {Missing > Keys.length && ` and ${numbers(Missing - Keys.length)} more`}.
+        {Lacking > 0 && ` The history lacks the values of ${count(Lacking, "key")}.`}
+      </p>
+      {Missing > Lacking && Keys.every((key) => canWrite("key", key)) && (
+        <Button run={() => restoreDeletion(folder, of)}>Restore {count(Missing - Lacking, "key")}</Button>
+      )}
+    </>
   );
 }
 

@@ -1,9 +1,9 @@
 // Creates, copies, moves and deletes keys and folders.
+import { deleteFolder, deletionOf, following } from "../data/folder-writes.ts";
 import { writeKeys } from "../data/key-writes.ts";
 import { readEntries } from "../data/keys.ts";
 import { go, href } from "../data/place.ts";
 import { canWrite } from "../data/rights.ts";
-import type { KeyEdit } from "../model/key-writes.ts";
 import { checkedName, isFolder, type KeyEntry, parentOf } from "../model/keys.ts";
 import { count } from "../model/words.ts";
 import { ask, closeDialog } from "./dialog.tsx";
@@ -22,8 +22,6 @@ export const askForNewKey = (folder: string): void =>
     },
   });
 
-const deletion = (before: KeyEntry): KeyEdit => ({ key: before.Key, before, after: null });
-
 async function transfer(from: string, given: string, moves: boolean): Promise<void> {
   let to = checkedName(given);
   if (isFolder(from) !== isFolder(to)) to += isFolder(from) ? "/" : from.slice(parentOf(from).length);
@@ -39,9 +37,9 @@ async function transfer(from: string, given: string, moves: boolean): Promise<vo
   if (moves && locked) throw new Error(`${locked.Key} is locked, and a lock cannot move. End its session first.`);
   const edits = entries.flatMap((each) => [
     { key: targetOf(each), before: null, after: each },
-    ...(moves ? [deletion(each)] : []),
+    ...(moves ? [deletionOf(each)] : []),
   ]);
-  await writeKeys(`${moves ? "Moved" : "Copied"} ${count(entries.length, "key")} to ${to}`, edits);
+  await writeKeys(`${moves ? "Moved" : "Copied"} ${count(entries.length, "key")} to ${to}`, edits, following);
   go(href("kv", to));
 }
 
@@ -62,7 +60,12 @@ export function KeyActions({ name, shown }: { name: string; shown?: KeyEntry }) 
     const entries = shown ? [shown] : await readEntries(name);
     const what = shown ? name : `${count(entries.length, "key")} below ${name}`;
     const locks = entries.filter((each) => each.Session).length;
-    const run = () => writeKeys(`Deleted ${what}`, entries.map(deletion)).then(() => go(href("kv", parentOf(name))));
+    const run = async (): Promise<void> => {
+      if (shown) await writeKeys(`Deleted ${name}`, [deletionOf(shown)]);
+      // If some keys stay, the reader wants to see them.
+      else if (!(await deleteFolder(name, entries))) return;
+      go(href("kv", parentOf(name)));
+    };
     if (!asksFirst) return run();
     const text = `You can undo this for ten minutes, until you reload or close this tab.${locks > 0 ? ` Undo does not bring back locks, and this deletes ${count(locks, "locked key")}.` : ""}`;
     ask({ title: `Delete ${what}`, text, verb: `Delete ${count(entries.length, "key")}`, run });

@@ -149,9 +149,8 @@ function Folder({ name, names }: { name: string; names: Names }) {
         {canWrite("key", name) && <Button run={() => askForNewKey(name)}>New key…</Button>}
         {name !== "" && below.length > 0 && <KeyActions name={name} />}
       </Head>
-      {name !== "" && names.isLoaded && (names.isWhole || below.length === 0) && (
-        <DeletedKeys folder={name} below={below} />
-      )}
+      {/* Somewhere in a datacenter, a key has always just been deleted. So the root tells only if all are gone. */}
+      {names.isLoaded && (name !== "" || below.length === 0) && <DeletedKeys folder={name} />}
       {below[0] === name && <OwnValue folder={name} />}
       <Bar>
         <span class="dim">

@@ -44,7 +44,7 @@ export interface ChangeLine {
 }
 
 /** Who made a change, to follow its text: "with the token “deploy”". Empty if that is not known. */
-export function authorOf({ By }: ChangesRow): string {
+export function authorOf({ By }: Pick<ChangesRow, "By">): string {
   if (By?.Name) return `with the token “${By.Name}”`;
   if (By?.Reason) return `automatically (${By.Reason})`;
   if (By?.Accessor) return `with the token ${By.Accessor.slice(0, 8)}`;

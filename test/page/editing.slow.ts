@@ -107,13 +107,11 @@ test("web page: moving, deleting and restoring a folder leaves the neighbouring 
   await visitor.sees("Delete 70 keys", "dialog");
   await put("kv/test/0", "changed");
   await visitor.click("button", "Delete 70 keys");
-  await visitor.sees("test/0 was changed by someone else", ".notices");
-  await visitor.click("button", "Delete…");
-  await visitor.click("button", "Delete 70 keys");
   await visitor.sees("Deleted 70 keys below test/");
   assert.deepEqual(JSON.parse(await read("kv/test?keys")), ["test2/9"]);
   await visitor.click("button", "Undo");
   await restored();
+  assert.equal(await read("kv/test/0?raw"), "changed");
 });
 
 test("web page: a user can create a config entry, and undo the creation", async () => {

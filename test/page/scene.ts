@@ -68,6 +68,13 @@ export async function startThreeServers(t: TestContext): Promise<(Omit<AgentProc
   return [first, ...others].sort((a, b) => +(b.node === leading) - +(a.node === leading));
 }
 
+/** Writes the keys `folder` + 0, 1 and so on, with the values "value 0" and so on. */
+export async function fillKeys(place: { base: string }, folder: string, amount: number): Promise<void> {
+  const set = (at: number) => ({ KV: { Verb: "set", Key: folder + at, Value: btoa(`value ${at}`) } });
+  const operations = Array.from({ length: amount }, (_, at) => set(at));
+  for (let at = 0; at < amount; at += 64) await send(place, "PUT", "txn", operations.slice(at, at + 64));
+}
+
 /** Registers instances of each service on nodes without agents. */
 export async function fillCatalog(
   agent: { base: string },
