@@ -5,11 +5,11 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
-import { loadedAfter } from "./loaded-after.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const TARGET = `${root}src/features/page/page-built.js`;
 const MAIN = "page/main.tsx";
+const LATER = "page/later.ts";
 const STYLE = "page/style/page.css";
 const LICENCES =
   "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
@@ -21,12 +21,12 @@ export async function buildPage(): Promise<string[]> {
   const { build } = await import("esbuild");
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: [MAIN, STYLE],
+    entryPoints: [MAIN, LATER, STYLE],
     outdir: "page",
     entryNames: "page-[hash]",
     chunkNames: "page-[hash]",
     splitting: true,
-    plugins: [loadedAfter([MAIN], /^page\//)],
+    logOverride: { "ignored-bare-import": "silent" },
     write: false,
     metafile: true,
     bundle: true,
@@ -43,7 +43,7 @@ export async function buildPage(): Promise<string[]> {
   const outputs = Object.entries(metafile.outputs);
   // The entry only imports the chunk that holds the start, so the document names that chunk instead.
   const [entry] = outputs.find(([, { entryPoint }]) => entryPoint === MAIN)!;
-  const [script, style] = [MAIN, STYLE].map((source) =>
+  const [script, later, style] = [MAIN, LATER, STYLE].map((source) =>
     basename(outputs.find(([path, { inputs }]) => path !== entry && source in inputs)![0]),
   );
   const files: Record<string, string> = {};
@@ -51,13 +51,13 @@ export async function buildPage(): Promise<string[]> {
     const name = basename(path);
     if (name !== basename(entry)) files[name] = name === script ? `${LICENCES}\n${text}` : text;
   }
-  const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ script, style, files })};\n`;
+  const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ script, later, style, files })};\n`;
   // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
   if (written() !== text) {
     writeFileSync(`${TARGET}.${process.pid}`, text);
     renameSync(`${TARGET}.${process.pid}`, TARGET);
   }
-  return Object.keys(metafile.inputs).filter((path) => !path.startsWith("loaded-after:"));
+  return Object.keys(metafile.inputs);
 }
 
 if (import.meta.main) {

@@ -20,12 +20,12 @@ import { Button, Head } from "./parts.tsx";
 import { Service, Services } from "./services.tsx";
 import { Missing } from "./sign-in.tsx";
 
-const Intentions = onDemand(async () => (await import("./intentions.tsx")).Intentions);
-const Keys = onDemand(async () => (await import("./keys.tsx")).Keys);
-const Alerts = onDemand(async () => (await import("./alerts.tsx")).Alerts);
-const Cluster = onDemand(async () => (await import("./cluster.tsx")).Cluster);
-const Config = onDemand(async () => (await import("./config.tsx")).Config);
-const Access = onDemand(async () => (await import("./access/index.tsx")).Access);
+const Intentions = onDemand("Intentions");
+const Keys = onDemand("Keys");
+const Alerts = onDemand("Alerts");
+const Cluster = onDemand("Cluster");
+const Config = onDemand("Config");
+const Access = onDemand("Access");
 
 const DIM_MS = 30_000;
 const ANNOUNCE_MS = 10_000;

@@ -206,10 +206,7 @@ export function ChangeRow({ change, earlier = 0, isFresh, startsMinute }: RowPro
   const text = isObject(change.node)
     ? change.text.replace(` on ${change.node}`, "").replace(` from ${change.node}`, "")
     : change.text;
-  const unfold = () =>
-    showOnDemand(() =>
-      import("./key-changes.tsx").then(({ KeyChanges }) => <KeyChanges name={name} newest={row.Index} />),
-    );
+  const unfold = () => showOnDemand(({ KeyChanges }) => <KeyChanges name={name} newest={row.Index} />);
   const body = useMemo(() => {
     const lines = diffOf(change);
     const author = change.kind === "health" || change.kind === "catalog" ? "" : authorOf(row);

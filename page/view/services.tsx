@@ -40,12 +40,12 @@ import { CATALOG_RULES, Denied, Missing, seesCatalog } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 import { AddUrlButton } from "./url-buttons.tsx";
 
-const ServiceHistory = onDemand(async () => (await import("./availability.tsx")).ServiceHistory);
-const InstanceHistory = onDemand(async () => (await import("./availability.tsx")).InstanceHistory);
-const Past = onDemand(async () => (await import("./availability.tsx")).Past);
-const ServiceIntentions = onDemand(async () => (await import("./intentions.tsx")).ServiceIntentions);
-const ServiceRoutes = onDemand(async () => (await import("./routes.tsx")).ServiceRoutes);
-const FirstService = onDemand(async () => (await import("./urls.tsx")).FirstService);
+const ServiceHistory = onDemand("ServiceHistory");
+const InstanceHistory = onDemand("InstanceHistory");
+const Past = onDemand("Past");
+const ServiceIntentions = onDemand("ServiceIntentions");
+const ServiceRoutes = onDemand("ServiceRoutes");
+const FirstService = onDemand("FirstService");
 
 const isEmpty = computed(() => hasNoOwnService(services.value));
 

@@ -12,15 +12,11 @@ export function AddUrlButton({ service }: { service?: string }) {
   const writesSome = useTokenWrites()?.WritesServices && isOnline.value && whyReadOnly.value === "";
   const mayAdd = canWrite("service", service) || (service === undefined && writesSome);
   return datacenter.value === agent.value?.Datacenter && mayAdd ? (
-    <Button run={() => showOnDemand(() => import("./urls.tsx").then(({ AddUrl }) => <AddUrl service={service} />))}>
-      Add a URL…
-    </Button>
+    <Button run={() => showOnDemand(({ AddUrl }) => <AddUrl service={service} />)}>Add a URL…</Button>
   ) : null;
 }
 
 export const RemoveUrlButton = ({ of }: { of: InstanceOnNode }) =>
   isUrl(of.address) && canWrite("service", of.service) ? (
-    <Button run={() => showOnDemand(() => import("./urls.tsx").then(({ RemoveUrl }) => <RemoveUrl of={of} />))}>
-      Remove…
-    </Button>
+    <Button run={() => showOnDemand(({ RemoveUrl }) => <RemoveUrl of={of} />)}>Remove…</Button>
   ) : null;

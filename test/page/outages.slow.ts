@@ -40,12 +40,63 @@ test("the web page follows a leader change, and reports a missing leader or agen
   await visitor.sees("Edit", ".head");
 });
 
+test("a view that was opened while the agent hung loads once it is back, without a reload", async (t) => {
+  const args = ["-server", "-ui", "-bootstrap-expect=1"];
+  let agent = await startPageAgent({ role: "client", args });
+  t.after(() => agent.stop());
+  await eventually("a write", () => send(agent, "PUT", "agent/service/register", { Name: "web" }).then(() => true));
+  await using visitor = await Visitor.open(browser, `${agent.base}/ui/dc1/now`);
+  await visitor.sees("All 2 instances are passing");
+  await visitor.page.evaluate("isSameLoad = true");
+  process.kill(agent.pid as number, "SIGSTOP");
+  await Promise.all([visitor.page.waitForRequest(/page-\w+\.js/), visitor.click("link", "Cluster")]);
+  await visitor.click("link", "Now");
+  await agent.kill!();
+  await visitor.sees(/Disconnected/, "header");
+  agent = await startPageAgent({ role: "client", args, after: agent });
+  await visitor.sees(/^Live$/, ".live");
+  await visitor.click("link", "Cluster");
+  await visitor.sees("server-1", "table");
+  await visitor.goTo("services/web");
+  await visitor.sees(/./, ".strips");
+  assert.equal(await visitor.page.evaluate("isSameLoad"), true);
+});
+
+test("a view that was opened as three servers lost their quorum loads by itself, and writes work again later", async (t) => {
+  const servers = await startThreeServers(t);
+  const [leader, watched, third] = servers;
+  await eventually("a write", () => send(watched, "PUT", "kv/color", "blue").catch(() => null));
+  await send(watched, "PUT", "catalog/register", { Node: "app", Address: "192.0.2.1", Service: { Service: "web" } });
+  await using visitor = await Visitor.open(browser, `${watched.base}/ui/dc1/now`);
+  await visitor.sees("No problems");
+  await visitor.page.evaluate("isSameLoad = true");
+  const signal = (name: string, ...some: typeof servers) => some.forEach(({ pid }) => process.kill(pid!, name));
+  try {
+    signal("SIGSTOP", leader, third);
+    await visitor.page.route(/page-\w+\.js/, (route) => route.abort(), { times: 2 });
+    await visitor.goTo("kv/color");
+    await visitor.sees("No leader since");
+    await visitor.sees("blue", ".code");
+    await visitor.click("link", "Cluster");
+    await visitor.sees("Cluster", "h1");
+  } finally {
+    signal("SIGCONT", leader, third);
+  }
+  await visitor.sees(/s1.*s2.*s3|s2.*s1|s3.*s1/, "table");
+  await visitor.goTo("kv/color");
+  await visitor.click("button", "Delete");
+  await visitor.sees("Deleted color");
+  assert.equal(await visitor.page.evaluate("isSameLoad"), true);
+});
+
 test("the web page offers a reload if the code of a view cannot be fetched", async (t) => {
   const agent = await startPageAgent({ args: ["-ui"] });
   t.after(() => agent.stop());
+  // Without a service, the first view would fetch that code for its advice.
+  await send(agent, "PUT", "agent/service/register", { Name: "web" });
   await using visitor = await Visitor.open(browser, `${agent.base}/ui/dc1/now`);
   await visitor.sees("No problems");
-  await visitor.page.route(/page-\w+\.js$/, (route) => route.fulfill({ status: 404 }));
+  await visitor.page.route(/page-\w+\.js/, (route) => route.fulfill({ status: 404 }));
   await visitor.click("link", "Keys");
   await visitor.sees("This part of the web UI did not load");
   await visitor.page.unrouteAll();

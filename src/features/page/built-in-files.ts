@@ -16,10 +16,15 @@ export async function pageFile(root: string, path: string, ifNoneMatch: string |
     return file(200, name === built.style ? "text/css" : "text/javascript", built.files[name]!, FOREVER);
   if (/^page-\w+\.\w+$/.test(name))
     return file(404, "text/plain", "This file belongs to another version. Reload the page.\n", []);
-  const tag = `"${built.script}+${built.style}"`;
+  const tag = `"${built.script}+${built.later}+${built.style}"`;
   const headers = ["Cache-Control", "no-cache", "ETag", tag];
   if (ifNoneMatch?.includes(tag)) return file(304, "text/html", null, headers);
-  return file(200, "text/html", documentOf(root, up(name) + built.script, up(name) + built.style), headers);
+  return file(
+    200,
+    "text/html",
+    documentOf(root, up(name) + built.script, up(name) + built.style, built.later),
+    headers,
+  );
 }
 
 /** Redirects to the page. The address is relative, so that it keeps a proxy's prefix. */
@@ -34,8 +39,8 @@ const toPage = (root: string, path: string): Reply =>
 const up = (path: string): string => "../".repeat(path.split("/").length - 1) || "./";
 
 /** `root` needs no escaping: the configuration allows only letters, digits, `-`, `_` and `/`. */
-const documentOf = (root: string, script: string, style: string): string => `<!doctype html>
-<html lang="en" data-root="${root}">
+const documentOf = (root: string, script: string, style: string, later: string): string => `<!doctype html>
+<html lang="en" data-root="${root}" data-later="${later}">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
