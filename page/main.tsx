@@ -11,9 +11,11 @@ import { App } from "./view/app.tsx";
 import { closeDialog } from "./view/dialog.tsx";
 import { holdUnderPointer } from "./view/held.ts";
 import { listenToKeys } from "./view/keyboard.ts";
+import { ignoreSecondClicks } from "./view/single-clicks.ts";
 import { showStateInTab } from "./view/tab.ts";
 
 theme.subscribe((name) => (document.documentElement.dataset.theme = name));
+ignoreSecondClicks();
 followLinks();
 addEventListener("popstate", closeDialog);
 watchConnection();

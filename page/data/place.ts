@@ -24,7 +24,7 @@ export const parameter = (name: string): string =>
   entry(parameters, name, () => computed(() => place.value.query.get(name) ?? "")).value;
 
 let shown = location.href;
-const mayLeave = (): boolean => !hasDraft.value || confirm("Discard your unsaved changes?");
+export const mayLeave = (): boolean => !hasDraft.value || confirm("Discard your unsaved changes?");
 
 function arrive(): void {
   shown = location.href;

@@ -1,11 +1,10 @@
 // Shows and edits the text of a key or a configuration entry.
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { parseJson, stringifyJson } from "../../src/client/json.ts";
 import { messageOf } from "../data/agent.ts";
-import { hasDraft, href, place, replace } from "../data/place.ts";
+import { useDraft, useKeptDraft } from "../data/drafts.ts";
+import { href, mayLeave, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
-import { beforeSignIn, recall, remember } from "../data/settings.ts";
 import { journal } from "../data/store.ts";
 import { bothOf, changedLines, diffLines, firstChangedLine, mergeLines, type MergePart } from "../model/diff.ts";
 import { expectsJson, formatJson, jsonFault, scalarWarning } from "../model/json.ts";
@@ -50,13 +49,6 @@ interface Props<V> {
   whyGone?: string;
 }
 
-/** The draft that was open during a sign-in, which reloads the page. */
-function takeKept<V>(name: string): { base: V; draft: string } | null {
-  const kept = parseJson(recall("draft") || "null") as { name: string; base: V; draft: string } | null;
-  remember("draft", "");
-  return kept?.name === name ? kept : null;
-}
-
 export function Editor<V extends TextVersion>({
   name,
   current,
@@ -64,7 +56,7 @@ export function Editor<V extends TextVersion>({
   more,
   whyGone = "Someone deleted this",
 }: Props<V>) {
-  const [kept] = useState(() => takeKept<V>(name));
+  const kept = useKeptDraft<V, string>();
   const [base, setBase] = useState(kept?.base ?? current);
   const [draft, setDraft] = useState(kept?.draft ?? current.text);
   const [stage, setStage] = useState<"editing" | "warned" | "saving">("editing");
@@ -90,16 +82,9 @@ export function Editor<V extends TextVersion>({
     // Nothing needs merging if only one side has changed the text.
     if (isBehind && current.index !== 0 && !current.isBinary && (!isChanged || current.text === base.text))
       rebase(isChanged ? draft : current.text);
-    hasDraft.value = hasChanges;
-    beforeSignIn.draft = () => stringifyJson({ name, base, draft });
   });
-  useLayoutEffect(() => {
-    field.current?.focus();
-    return () => {
-      hasDraft.value = false;
-      beforeSignIn.draft = undefined;
-    };
-  }, []);
+  useDraft({ base, draft }, hasChanges);
+  useLayoutEffect(() => field.current?.focus(), []);
 
   const { view } = place.value;
   const close = (): void => {
@@ -198,12 +183,11 @@ export function Editor<V extends TextVersion>({
           type="button"
           class={`button ${stage === "warned" ? "danger" : "primary"}`}
           disabled={!canSave}
-          // The second click of a double click must not pass the warning.
-          onClick={({ detail }) => detail < 2 && submit()}
+          onClick={submit}
         >
           {verb}
         </button>
-        <Button run={close}>Discard</Button>
+        <Button run={() => mayLeave() && close()}>Discard</Button>
         {wantsJson && !fault && stage !== "saving" && <Button run={() => type(formatJson(draft))}>Format JSON</Button>}
         <span class="dim">
           {!isOnline.value ? (

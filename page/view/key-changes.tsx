@@ -28,6 +28,7 @@ export function KeyChanges({ name, newest }: { name: string; newest: number }) {
         <button
           type="button"
           class="button"
+          data-repeats
           disabled={starts.length === 1}
           onClick={() => setStarts(starts.slice(0, -1))}
         >
@@ -36,6 +37,7 @@ export function KeyChanges({ name, newest }: { name: string; newest: number }) {
         <button
           type="button"
           class="button"
+          data-repeats
           disabled={next === null}
           onClick={() => next && setStarts([...starts, next])}
         >

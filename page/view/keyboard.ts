@@ -24,7 +24,7 @@ function goUp(): void {
 }
 
 /** Returns false if the key means nothing here. */
-function press(key: string, previous: string, target: HTMLElement): boolean {
+function press(key: string, previous: string, target: HTMLElement, isRepeated: boolean): boolean {
   const row = target.closest<HTMLElement>("[data-row]");
   const rows = [...document.querySelectorAll<HTMLElement>("[data-row]")];
   if (previous === "g" && VIEW_KEYS[key]) go(href(VIEW_KEYS[key]));
@@ -39,7 +39,7 @@ function press(key: string, previous: string, target: HTMLElement): boolean {
       row && /\w/.test(key)
         ? row.querySelector<HTMLElement>(marked)
         : document.querySelector<HTMLElement>(`:is(header, .head) ${marked}`);
-    control?.click();
+    if (!isRepeated) control?.click();
   } else return false;
   return true;
 }
@@ -57,7 +57,7 @@ export function listenToKeys(): void {
     } else if (target.matches("input, textarea, select")) {
       if (key === "Escape") target.blur();
     } else {
-      if (press(key, previous, target)) event.preventDefault();
+      if (press(key, previous, target, event.repeat)) event.preventDefault();
       previous = key;
     }
   });

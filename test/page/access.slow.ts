@@ -242,6 +242,7 @@ test("web page: it asks before one's own access goes, and a token without acl:wr
   await root.sees(/no longer be able to manage ACLs.*This removes the last management token/, "dialog");
   await root.checkAccessibility();
   await root.click("button", "Cancel");
+  root.page.once("dialog", (question) => question.accept());
   await root.click("button", "Discard");
   assert.equal((await read("token/self")).Policies.length, 1);
   for (const path of ["policies/00000000-0000-0000-0000-000000000001", "tokens/00000000-0000-0000-0000-000000000002"]) {

@@ -2,8 +2,10 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Changed, isGlobal, readPrimary, requireUnchanged, saveRecord } from "../../data/access.ts";
 import { messageOf } from "../../data/agent.ts";
-import { datacenter, hasDraft, href, replace } from "../../data/place.ts";
+import { useDraft, useKeptDraft } from "../../data/drafts.ts";
+import { datacenter, hasDraft, href, mayLeave, replace } from "../../data/place.ts";
 import { isOnline, useRead } from "../../data/reads.ts";
+import { doubtRights } from "../../data/rights.ts";
 import { changedFields, mergeEdits, recordText } from "../../model/acl-edits.ts";
 import { type AclRecord, idOf, titleOf } from "../../model/acl-records.ts";
 import { type AclRecordKind, NOUNS } from "../../model/acl-words.ts";
@@ -41,8 +43,9 @@ function useCheck(kind: AclRecordKind, id: string, draft: AclRecord): { checked?
 
 /** `stored` is null for a new record. */
 export function Form({ kind, stored }: { kind: AclRecordKind; stored: AclRecord | null }) {
-  const [base, setBase] = useState(stored);
-  const [draft, setDraft] = useState(stored ?? BLANK[kind]);
+  const kept = useKeptDraft<AclRecord | null, AclRecord>();
+  const [base, setBase] = useState(kept ? kept.base : stored);
+  const [draft, setDraft] = useState(kept?.draft ?? stored ?? BLANK[kind]);
   const [failure, setFailure] = useState<unknown>();
   const [isBusy, setBusy] = useState(false);
   /** Counts merges, after which the fields start again from the draft. */
@@ -56,14 +59,16 @@ export function Form({ kind, stored }: { kind: AclRecordKind; stored: AclRecord 
   const primary = useRead("primary", readPrimary, null, 60_000).value;
   const isChanged = changedFields(base ?? BLANK[kind], draft).length > 0;
   const canSave = isOnline.value && (isChanged || base === null) && !(failure instanceof Changed);
-  useLayoutEffect(() => void (hasDraft.value = isChanged), [isChanged]);
-  useLayoutEffect(() => () => void (hasDraft.value = false), []);
+  useDraft({ base, draft }, isChanged);
   useLayoutEffect(() => form.current?.querySelector<HTMLElement>("input, select")?.focus(), [edition]);
 
   const attempt = async (step: () => Promise<void>): Promise<void> => {
     setBusy(true);
     setFailure(undefined);
-    await step().catch(setFailure);
+    await step().catch((error) => {
+      setFailure(error);
+      doubtRights();
+    });
     setBusy(false);
   };
   const write = async (latest: Checked): Promise<void> => {
@@ -157,7 +162,7 @@ export function Form({ kind, stored }: { kind: AclRecordKind; stored: AclRecord 
           <button class="button primary" disabled={!canSave}>
             {isBusy ? "Saving…" : `${base ? "Save" : "Create"} ${noun}`}
           </button>
-          <Button run={() => replace(href("acls", base ? `${kind}/${id}` : kind))}>Discard</Button>
+          <Button run={() => mayLeave() && replace(href("acls", base ? `${kind}/${id}` : kind))}>Discard</Button>
           <span class="dim">
             {isOnline.value ? <kbd>Ctrl+S</kbd> : "Writes are off for now. Your draft stays here."}
           </span>

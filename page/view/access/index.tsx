@@ -2,13 +2,13 @@
 import { useRef } from "preact/hooks";
 import { readRecord } from "../../data/access.ts";
 import { agent } from "../../data/agent.ts";
-import { place } from "../../data/place.ts";
+import { hasDraft, place } from "../../data/place.ts";
 import { useRead } from "../../data/reads.ts";
 import { may } from "../../data/rights.ts";
 import type { AclRecord } from "../../model/acl-records.ts";
 import { type AclRecordKind, NOUNS } from "../../model/acl-words.ts";
 import { Empty, Head } from "../parts.tsx";
-import { Missing } from "../sign-in.tsx";
+import { Missing, SignIn } from "../sign-in.tsx";
 import { Detail, NotFound } from "./detail.tsx";
 import { Form } from "./form.tsx";
 import { List, READ_RULE } from "./list.tsx";
@@ -23,8 +23,21 @@ export function Access({ name }: { name: string }) {
         <Empty command="acl { enabled = true }">ACLs are off. This setting turns them on:</Empty>
       </div>
     );
-  if (place.value.query.has("edit") && may("write", "acl"))
-    return <div class="pane">{id ? <Edit kind={kind} id={id} /> : <Form kind={kind} stored={null} />}</div>;
+  const mayWrite = may("write", "acl");
+  if (place.value.query.has("edit") && (mayWrite || hasDraft.value))
+    return (
+      <div class="pane">
+        {!mayWrite && (
+          <div class="note bad" role="alert">
+            <p>
+              Your token is no longer accepted, or may no longer write ACLs. Sign in again: your draft will be here.
+            </p>
+            <SignIn />
+          </div>
+        )}
+        {id ? <Edit kind={kind} id={id} /> : <Form kind={kind} stored={null} />}
+      </div>
+    );
   return id ? <Detail kind={kind} id={id} /> : <List kind={kind} />;
 }
 
