@@ -14,6 +14,7 @@ import {
 import { byUrgency, problemsOf } from "../../src/causes/problems.ts";
 import { marked, withRoutes } from "../../src/causes/routes.ts";
 import { ReceivedHistory } from "../model/journal.ts";
+import { NewChecks } from "../model/new-checks.ts";
 import { agent, isObject } from "./agent.ts";
 import { PageFeed } from "./feed.ts";
 import { retarget, use } from "./live.ts";
@@ -21,14 +22,15 @@ import { doubtRights } from "./rights.ts";
 import { followRoutes, routeProblems } from "./route-health.ts";
 
 const builder = new CatalogBuilder();
-const catalogFeed = new PageFeed<CatalogRow>({
+const newChecks = new NewChecks(builder, () => catalogFeed.receive([]));
+const catalogFeed: PageFeed<CatalogRow> = new PageFeed<CatalogRow>({
   of: "internal/ui/nodes?flat",
   poll: {
     path: "internal/ui/nodes",
     rows: (node: NodeDump) => rowsOfNode(node).map((row, at) => [`${at}/${node.Node}`, row]),
   },
   changed(before, after) {
-    if (!isObjectItself(agent.value, after ?? before)) builder.change(before, after);
+    if (!isObjectItself(agent.value, after ?? before)) newChecks.change(before, after);
   },
 });
 const stored = computed(() => ({ ...catalogFeed.state.value, ...builder.read() }));

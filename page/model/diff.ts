@@ -50,11 +50,35 @@ export function bothOf({ base, mine, theirs }: Exclude<MergePart, string[]>): st
     .sort((a, b) => a.buffer1[0] - b.buffer1[0] || a.buffer1[1] - b.buffer1[1]);
   const lines: string[] = [];
   let at = 0;
+  /** The lines that replace the base just before `at`. */
+  let added: string[] = [];
+  let last = "";
   for (const { buffer1, buffer2Content } of hunks) {
     const [start, length] = buffer1;
+    const hunk = JSON.stringify([buffer1, buffer2Content]);
+    if (hunk === last) continue;
+    last = hunk;
     if (start < at) return null;
-    lines.push(...base.slice(at, start), ...buffer2Content);
+    // Two changes touch only if they are from different sides.
+    if (start === at) added = joined(added, buffer2Content);
+    else {
+      lines.push(...added, ...base.slice(at, start));
+      added = buffer2Content;
+    }
     at = start + length;
   }
-  return [...lines, ...base.slice(at)];
+  return [...lines, ...added, ...base.slice(at)];
+}
+
+/**
+ * What two people added at one place, with a line that both added only once. Two different blocks keep all their
+ * lines, because each needs its own closing brace, or its own `port: 80`.
+ */
+function joined(first: string[], second: string[]): string[] {
+  const [short, long] = first.length < second.length ? [first, second] : [second, first];
+  if (`\n${long.join("\n")}\n`.includes(`\n${short.join("\n")}\n`)) return long;
+  const all = [...first, ...second];
+  const indents = new Set(all.filter((line) => line.trim()).map((line) => line.search(/\S/)));
+  const hasBlocks = indents.size > 1 || all.some((line) => /^\s*[[\]{}<]|[[{:]\s*$/.test(line));
+  return hasBlocks ? all : [...first, ...second.filter((line) => !first.includes(line))];
 }

@@ -21,6 +21,7 @@ import { byName } from "../model/words.ts";
 import { Maintenance } from "./maintenance.tsx";
 import { Icon } from "./marks.tsx";
 import { Age, Bar, Chip, Copy, Empty, Facts, Filter, Gone, NodeLink, Secret, Shown } from "./parts.tsx";
+import { seesServices } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 import { RemoveUrlButton } from "./url-buttons.tsx";
 
@@ -104,7 +105,11 @@ export function Instances({ of, onNode = false, past }: { of: CatalogGroup; onNo
         label="Instances"
         rows={rows}
         keyOf={({ key }) => key}
-        empty={query ? undefined : <Empty>No service runs here.</Empty>}
+        empty={
+          query ? undefined : (
+            <Empty>{seesServices() ? "No service runs here." : "Your token cannot read any service here."}</Empty>
+          )
+        }
         age={past ? undefined : { title: "Changed", kind: "instance", instancesOf: (row) => [row] }}
         columns={[
           {

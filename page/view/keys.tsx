@@ -32,7 +32,7 @@ import { KeySwitch } from "./key-switch.tsx";
 import { Holder } from "./locks.tsx";
 import { Icon } from "./marks.tsx";
 import { OwnChanges } from "./own-changes.tsx";
-import { Age, Bar, Button, Empty, Filter, Gone, Head, Secret, useLastKnown } from "./parts.tsx";
+import { Bar, Button, Empty, Filter, Gone, Head, KeyAge, Secret, useLastKnown } from "./parts.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 
@@ -261,7 +261,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
       {size(bytesIn(known.Value))}
       {text === null && ", binary"} · written at index {known.ModifyIndex}
       {known.Flags > 0 && ` · flags ${known.Flags}`}
-      {!known.ExpiresAt && <Age ms={lastChangeMs("kv", name)} before=" · changed " after=" ago" />}
+      {!known.ExpiresAt && <KeyAge kind="kv" name={name} before=" · changed " after=" ago" />}
       {edited && <TimeLeft of={edited} before=" · " />}
     </>
   );
@@ -288,7 +288,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
         <p class="holder">
           <Icon name="lock" />
           Locked by <Holder id={stored.Session} entry={stored} />
-          <Age ms={lastChangeMs("lock", name)} before=" for " />
+          <KeyAge kind="lock" name={name} before=" for " />
         </p>
       )}
       {!state.isLoaded && <Missing of={state} what={name} rule={readRule("key", name)} />}

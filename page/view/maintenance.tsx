@@ -6,8 +6,9 @@ import { canWrite } from "../data/rights.ts";
 import { token } from "../data/settings.ts";
 import { catalog } from "../data/store.ts";
 import { type NodeWithInstances, type InstanceOnNode, statusOfCheck } from "../../src/causes/catalog.ts";
+import { outagesWithout } from "../../src/causes/problems.ts";
 import { URL_NODE } from "../../src/types/url-node.ts";
-import { shellWord } from "../model/words.ts";
+import { shellWord, someOf } from "../model/words.ts";
 import { ask, closeDialog, dialog, Dialog } from "./dialog.tsx";
 import { Button, Copy } from "./parts.tsx";
 
@@ -48,7 +49,8 @@ export function Maintenance({ of }: { of: InstanceOnNode | NodeWithInstances }) 
       </Dialog>
     );
   };
-  const start = (): void =>
+  const start = (): void => {
+    const stranded = outagesWithout("id" in of ? [of] : of.instances, catalog.value);
     ask({
       title: `Put ${name} into maintenance`,
       text:
@@ -59,9 +61,13 @@ export function Maintenance({ of }: { of: InstanceOnNode | NodeWithInstances }) 
           ? ` The agent on ${node} receives your token, and keeps it until maintenance ends.`
           : ""),
       field: { label: "Reason", value: "" },
+      children: stranded.length > 0 && (
+        <p class="note bad">No instance of {someOf(stranded, "services")} will then get traffic.</p>
+      ),
       verb: "Start maintenance",
       run: change,
     });
+  };
   // Consul ignores `?node=`, and would put its own node into maintenance.
   const canForward = !agent.value?.isConsul && datacenter.value === agent.value?.Datacenter;
   return (

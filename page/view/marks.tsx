@@ -6,6 +6,7 @@ const ICONS = {
   critical: "M7 .8 13.6 13H.4zM6.25 5v4h1.5V5zm0 5.2v1.4h1.5v-1.4z",
   warning: "M7 1.2 12.8 7 7 12.8 1.2 7zM7 4.4v3.4M7 8.9v1.2",
   maintenance: "M1.8 1.8h10.4v10.4H1.8zM5.4 4.6v4.8M8.6 4.6v4.8",
+  new: "M7 1.8a5.2 5.2 0 1 0 .01 0M7 4.2V7l2 1.4",
   hit: "M7 2.2 12.3 12H1.7z",
   passing: "m3 7.4 2.7 2.8L11.2 4",
   lock: "M2.5 6.2h9v6.3h-9zM4.6 6V4.2a2.4 2.4 0 0 1 4.8 0V6",
@@ -21,7 +22,7 @@ export const Icon = ({ name }: { name: keyof typeof ICONS }) => (
   </svg>
 );
 
-const HEIGHTS: Counts = { critical: 15, hit: 15, warning: 11, maintenance: 11, passing: 7 };
+const HEIGHTS: Counts = { critical: 15, hit: 15, warning: 11, maintenance: 11, new: 7, passing: 7 };
 const MARKS_MAX = 64;
 const WIDTH = 192;
 

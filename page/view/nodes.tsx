@@ -7,6 +7,7 @@ import { datacenter, href, parameter } from "../data/place.ts";
 import { canWrite } from "../data/rights.ts";
 import { catalog, nodes, problems, sessionFeed } from "../data/store.ts";
 import type { NodeWithInstances } from "../../src/causes/catalog.ts";
+import { URL_NODE } from "../../src/types/url-node.ts";
 import { isSecret } from "../../src/util/secrets.ts";
 import { nodeFilter } from "../model/search.ts";
 import { count } from "../model/words.ts";
@@ -18,8 +19,14 @@ import { Maintenance } from "./maintenance.tsx";
 import { Icon, Legend, Marks, Passing } from "./marks.tsx";
 import { Bar, Button, Chip, Copy, Facts, Filter, Gone, Head, Secret, Shown, Split, useLastKnown } from "./parts.tsx";
 import { Unknown } from "./services.tsx";
-import { Denied, Missing, readRule, seesCatalog } from "./sign-in.tsx";
+import { Denied, Missing, readRule, seesCatalog, seesServices } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
+
+const SERVICES_HIDDEN = "Some services may be hidden, because your token cannot read all of them.";
+
+/** Two nodes are no machines, so their addresses mean nothing. Empty for any other. */
+const roleOf = (name: string): string =>
+  isObject(name) ? "This Worker" : name === URL_NODE ? "The URLs that the servers check" : "";
 
 export function Nodes() {
   const all = nodes.value;
@@ -29,7 +36,13 @@ export function Nodes() {
   const rule = readRule("node_prefix");
   return (
     <div class="pane">
-      <Head title="Nodes" text={all.length > 0 && `${all.length - failing} of ${count(all.length, "node")} passing`} />
+      <Head
+        title="Nodes"
+        text={
+          all.length > 0 &&
+          `${all.length - failing} of ${count(all.length, "node")} passing${seesServices() ? "" : `. ${SERVICES_HIDDEN}`}`
+        }
+      />
       {!catalog.value.isLoaded ? (
         <Missing of={catalog.value} what="nodes" rule={rule} />
       ) : all.length === 0 && !seesCatalog() ? (
@@ -68,7 +81,7 @@ export function Nodes() {
                 title: "Address",
                 class: "wide",
                 cell: ({ name, address }) =>
-                  isObject(name) ? <span class="dim">This Worker</span> : <Copy text={address} />,
+                  roleOf(name) ? <span class="dim">{roleOf(name)}</span> : <Copy text={address} />,
               },
               {
                 title: "Metadata",
@@ -103,7 +116,14 @@ export function NodeView({ name }: { name: string }) {
   const serf = node.checks.find(({ CheckID }) => CheckID === "serfHealth");
   const problem = problems.value.find(({ view, name }) => view === "nodes" && name === node.name);
   const passing = `${node.counts.passing} of ${count(node.instances.length, "instance")} ${node.instances.length === 1 ? "is" : "are"} passing.`;
-  const isMachine = !isObject(node.name);
+  const isMachine = roleOf(node.name) === "";
+  const sentences = [
+    isObject(node.name) && "This is the Worker itself.",
+    node.name === URL_NODE && "This is no machine. It holds the URLs that the servers check.",
+    problem && `${problem.name} ${problem.summary}.`,
+    (node.instances.length > 0 || (isMachine && seesServices())) && passing,
+    !seesServices() && SERVICES_HIDDEN,
+  ];
   const side = (
     <>
       {isMachine && (
@@ -136,11 +156,7 @@ export function NodeView({ name }: { name: string }) {
             {node.name}
           </>
         }
-        text={
-          goneMs
-            ? "Not registered"
-            : `${isMachine ? "" : "This is the Worker itself. "}${problem ? `${problem.name} ${problem.summary}. ` : ""}${isMachine || node.instances.length > 0 ? passing : ""}`
-        }
+        text={goneMs ? "Not registered" : sentences.filter(Boolean).join(" ")}
       >
         {isMachine && (
           <Button shortcut="c" run={() => copy(node.address)}>
@@ -149,7 +165,7 @@ export function NodeView({ name }: { name: string }) {
         )}
         <Maintenance of={node} />
         {/* A live agent would register itself again at once. */}
-        {isMachine && goneMs === undefined && serf?.Status !== "passing" && canWrite("node", name) && (
+        {!isObject(node.name) && goneMs === undefined && serf?.Status !== "passing" && canWrite("node", name) && (
           <Button run={() => askToRemove(node, sessions.filter((each) => !each.OutlivesNode).length)}>
             Remove node…
           </Button>
@@ -169,9 +185,17 @@ export function NodeView({ name }: { name: string }) {
 }
 
 function askToRemove({ name, instances, checks }: NodeWithInstances, sessions: number): void {
+  const isUrls = name === URL_NODE;
+  const sentences = [
+    isUrls && "This deletes every URL that the servers check, of all services.",
+    !seesServices() && "This also removes any instances that your token cannot read.",
+    sessions > 0 && `This also ends ${count(sessions, "session")}.`,
+    "You cannot undo this.",
+    !isUrls && "If the node's agent comes back, it registers again.",
+  ];
   ask({
-    title: `Remove ${name} and its ${count(instances.length, "instance")}`,
-    text: `${sessions > 0 ? `This also ends ${count(sessions, "session")}. ` : ""}You cannot undo this. If the node's agent comes back, it registers again.`,
+    title: `Remove ${name} and its ${count(instances.length, isUrls ? "URL" : "instance")}`,
+    text: sentences.filter(Boolean).join(" "),
     verb: `Remove ${name}`,
     async run() {
       // The leader would register a failed member again, so it must leave the pool first.

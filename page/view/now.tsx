@@ -6,7 +6,7 @@ import { areRoutesChecked, routeProblems } from "../data/route-health.ts";
 import { shortcuts } from "../data/settings.ts";
 import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
 import { headlineOf, MAY_BE_HIDDEN } from "../../src/causes/overview.ts";
-import { trafficSummary } from "../../src/causes/problems.ts";
+import { trafficSummary, withoutTraffic } from "../../src/causes/problems.ts";
 import { count } from "../model/words.ts";
 import { AlertNote } from "./alert-note.tsx";
 import { Changes } from "./changes.tsx";
@@ -23,7 +23,8 @@ export function Now() {
   const isBlind = state.nodes.size === 0;
   const isWaiting = !state.isLoaded || (open === 0 && areRoutesChecked.value === undefined);
   const isSure = areRoutesChecked.value && !routeProblems.value.some(({ State }) => State === "unchecked");
-  const title = isWaiting || isBlind ? "Now" : headlineOf(open, !!isSure);
+  const hasNew = problems.value.some(({ status }) => status === "new");
+  const title = isWaiting || isBlind ? "Now" : headlineOf(open, !!isSure && !hasNew, withoutTraffic(state).length);
   return (
     <Split side={hasJournal.value && <Changes />}>
       <Head

@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
 import { isSecret } from "../../src/util/secrets.ts";
 import { now } from "../data/connection.ts";
+import { useKeyTime } from "../data/key-times.ts";
 import { copy, notifyError } from "../data/notices.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
 import { useRead } from "../data/reads.ts";
@@ -39,22 +40,30 @@ export const Split = ({ side, children }: { side: ComponentChildren } & Children
   </div>
 );
 
-/** `shortcut` is the key that presses it. */
-export const Button = ({
+/** `shortcut` is the key that presses it. A click does nothing while the last one is still at work. */
+export function Button({
   run,
   shortcut,
   kind = "",
   children,
-}: { run: () => unknown; shortcut?: string; kind?: string } & Children) => (
-  <button
-    type="button"
-    class={`button ${kind}`}
-    data-key={shortcut}
-    onClick={() => Promise.resolve(run()).catch(notifyError)}
-  >
-    {children}
-  </button>
-);
+}: { run: () => unknown; shortcut?: string; kind?: string } & Children) {
+  const isBusy = useRef(false);
+  const press = async (): Promise<void> => {
+    if (isBusy.current) return;
+    isBusy.current = true;
+    try {
+      await run();
+    } catch (error) {
+      notifyError(error);
+    }
+    isBusy.current = false;
+  };
+  return (
+    <button type="button" class={`button ${kind}`} data-key={shortcut} onClick={press}>
+      {children}
+    </button>
+  );
+}
 
 export const Copy = ({ text }: { text: string }) => (
   <button type="button" class="copy" title="Click to copy" data-key="c" onClick={() => copy(text)}>
@@ -76,6 +85,22 @@ export function Age({ ms, before = "", after = "" }: { ms: number | undefined; b
       {text}
     </time>
   );
+}
+
+/** The time since a key last changed, or was locked. */
+export function KeyAge({
+  kind,
+  name,
+  before = "",
+  after,
+}: {
+  kind: "kv" | "lock";
+  name: string;
+  before?: string;
+  after?: string;
+}) {
+  const time = useKeyTime(kind, name);
+  return <Age ms={time?.ms} before={time?.isEarlier ? `${before}over ` : before} after={after} />;
 }
 
 /** Shows dots until it is clicked, if `text` is a secret or has one. */

@@ -1,10 +1,11 @@
 // The list of problems.
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { isObject, onNode } from "../data/agent.ts";
 import { href, place } from "../data/place.ts";
-import { journal } from "../data/store.ts";
+import { catalog, journal } from "../data/store.ts";
+import type { CheckRow } from "../../src/causes/catalog.ts";
 import { leadOf } from "../../src/causes/changes.ts";
-import { type HealthProblem, routeText } from "../../src/causes/problems.ts";
+import { failingChecksOf, type HealthProblem, outputOf, routeText } from "../../src/causes/problems.ts";
 import { count, firstLine, someOf } from "../model/words.ts";
 import { useHeld } from "./held.ts";
 import { instanceHref } from "./instances.tsx";
@@ -16,6 +17,7 @@ import { Waiting } from "./table.tsx";
 const PAGE = 20;
 const INSTANCES_MAX = 4;
 const REASONS_MAX = 4;
+const CHECKS_MAX = 4;
 const LINKS_MAX = 3;
 
 /** `inFull` shows whole outputs and leaves the instances to the table below. */
@@ -58,6 +60,7 @@ function ProblemRow({
 }) {
   const { view, name, status, summary, effect, reasons, output, instances, sinceMs, routes = [] } = problem;
   const hint = journal.value.history.hint(problem);
+  const owners = view === "nodes" ? [catalog.value.nodes.get(name.toLowerCase()) ?? { checks: [] }] : instances;
   const namesInstances = view === "services" && !isOpen && reasons.length === 0 && instances.length > 0;
   return (
     <article class={`problem is-${status} ${state}`} data-row={problem.key}>
@@ -70,12 +73,12 @@ function ProblemRow({
         </span>
       </p>
       <Age ms={sinceMs} before="for " />
-      {reasons.length === 0 && <Output text={output} isOpen={isOpen} inFull={inFull} />}
+      {reasons.length === 0 && <Outputs of={owners} text={output} isOpen={isOpen} inFull={inFull} />}
       {reasons.slice(0, REASONS_MAX).map((reason) => (
         <div key={reason.key} class={`reason is-${reason.status}`}>
           <Icon name={reason.status} />
           <p>{reason.text}.</p>
-          <Output text={reason.output} isOpen={isOpen} inFull={inFull} />
+          <Outputs of={reason.instances} text={reason.output} isOpen={isOpen} inFull={inFull} />
         </div>
       ))}
       {reasons.length > REASONS_MAX && (
@@ -134,5 +137,27 @@ function ProblemRow({
   );
 }
 
-const Output = ({ text, isOpen, inFull }: { text: string; isOpen: boolean; inFull: boolean }) =>
-  text ? <pre class={isOpen || inFull ? "output" : "line"}>{inFull ? text : firstLine(text)}</pre> : null;
+interface OutputProps {
+  /** The node or the instances that the problem is about. */
+  of: readonly { checks: readonly CheckRow[] }[];
+  /** The output of the check that explains it best. */
+  text: string;
+  isOpen: boolean;
+  inFull: boolean;
+}
+
+/** If several checks fail on one of them, each output is shown with its check's name. */
+function Outputs({ of, text, isOpen, inFull }: OutputProps) {
+  const checks = useMemo(() => (text ? failingChecksOf(of) : []), [of, text]);
+  const texts = checks.length > 1 ? checks.map((check) => `${check.Name}: ${outputOf(check)}`) : text ? [text] : [];
+  return (
+    <>
+      {texts.slice(0, CHECKS_MAX).map((each) => (
+        <pre class={isOpen || inFull ? "output" : "line"}>{inFull ? each : firstLine(each)}</pre>
+      ))}
+      {texts.length > CHECKS_MAX && (
+        <pre class="line">{count(texts.length - CHECKS_MAX, "more check fails", "more checks fail")}.</pre>
+      )}
+    </>
+  );
+}

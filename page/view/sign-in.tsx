@@ -90,4 +90,5 @@ export function Missing({ of: { error }, what, rule }: { of: { error?: unknown }
 }
 
 /** ACLs filter lists silently, so an empty catalog may only look empty. */
-export const seesCatalog = (): boolean => may("read", "service") !== false && may("read", "node") !== false;
+export const seesServices = (): boolean => may("read", "service") !== false;
+export const seesCatalog = (): boolean => seesServices() && may("read", "node") !== false;

@@ -9,7 +9,7 @@ import { count } from "../model/words.ts";
 import { fitColumns } from "./fit-columns.ts";
 import { release, useHeld } from "./held.ts";
 import { rowHash, selectRow } from "./keyboard.ts";
-import { Age, Empty } from "./parts.tsx";
+import { Age, Empty, KeyAge } from "./parts.tsx";
 
 interface Column<T> {
   readonly title: string;
@@ -92,14 +92,14 @@ export function Table<T>({
   if (rows.length === 0) return <>{empty}</>;
   const columns = [...given];
   if (age && hasJournal.value) {
-    const cell = (row: T) => (
-      <LastChange
-        kind={age.kind}
-        name={keyOf(row)}
-        instances={age.instancesOf?.(row)}
-        after={age.title === "Changed" ? " ago" : ""}
-      />
-    );
+    const { kind, instancesOf } = age;
+    const after = age.title === "Changed" ? " ago" : "";
+    const cell = (row: T) =>
+      kind === "kv" || kind === "lock" ? (
+        <KeyAge kind={kind} name={keyOf(row)} after={after} />
+      ) : (
+        <LastChange kind={kind} name={keyOf(row)} instances={instancesOf?.(row)} after={after} />
+      );
     columns.splice(columns.findLastIndex((column) => !column.class?.includes("controls")) + 1, 0, {
       title: age.title,
       class: "s end wide",

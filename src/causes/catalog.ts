@@ -1,10 +1,13 @@
 // Joins nodes, instances and checks. A change rebuilds only its node and that node's services.
 import { byName, compare, sortKeyOf } from "./words.ts";
 
-/** `hit` is an instance that is out only because its node is critical. */
-export type Status = "critical" | "warning" | "maintenance" | "hit" | "passing";
+/**
+ * `hit` is an instance that is out only because its node is critical. `new` is one whose check has no result yet. Only
+ * the web UI marks a check so, because it can wait for the result.
+ */
+export type Status = "critical" | "warning" | "maintenance" | "new" | "hit" | "passing";
 /** Worst first. */
-export const STATUSES: readonly Status[] = ["critical", "warning", "maintenance", "hit", "passing"];
+export const STATUSES: readonly Status[] = ["critical", "warning", "maintenance", "new", "hit", "passing"];
 
 /** The metadata of a node or an instance. */
 export type Meta = Readonly<Record<string, string>> | null | undefined;
@@ -33,6 +36,10 @@ export interface CheckRow {
   ServiceID: string;
   Output: string;
   Notes?: string;
+  /** The watch has these three only while the check has no result. */
+  Type?: string;
+  CreateIndex?: number;
+  ModifyIndex?: number;
 }
 /** A row of the watch `internal/ui/nodes?flat`. */
 export type CatalogRow = NodeRow | ServiceRow | CheckRow;
@@ -82,11 +89,18 @@ export interface Catalog {
 /** Consul represents maintenance as a critical check with a reserved ID. */
 export function statusOfCheck({ CheckID, Status }: Pick<CheckRow, "CheckID" | "Status">): Status {
   if (CheckID === "_node_maintenance" || CheckID.startsWith("_service_maintenance:")) return "maintenance";
-  return Status === "passing" || Status === "warning" ? Status : "critical";
+  return Status === "passing" || Status === "warning" || Status === "new" ? Status : "critical";
 }
 
+/** Maintenance and the wait for a first result keep traffic away too, but nothing has failed. */
+export const isFailure = (status: Status): boolean => status === "critical" || status === "warning" || status === "hit";
+
+/** An agent registers a check as critical, until it has a result. */
+export const hasNoResult = (check: Partial<CheckRow>): boolean =>
+  check.Status === "critical" && !check.Output && !!check.Type && check.CreateIndex === check.ModifyIndex;
+
 /** Maintenance comes first, because checks are expected to fail during it. */
-const PRECEDENCE = ["maintenance", "critical", "warning"] as const;
+const PRECEDENCE = ["maintenance", "critical", "new", "warning"] as const;
 const statusOfChecks = (checks: readonly CheckRow[]): Status =>
   PRECEDENCE.find((status) => checks.some((check) => statusOfCheck(check) === status)) ?? "passing";
 
@@ -100,7 +114,8 @@ function statusOnNode(own: Status, node: Status): Status {
 export const sizeOf = ({ counts }: CatalogGroup): number => STATUSES.reduce((sum, status) => sum + counts[status], 0);
 
 /** The number of instances that get no traffic. DNS still returns those that warn. */
-export const outOf = ({ counts }: CatalogGroup): number => counts.critical + counts.hit + counts.maintenance;
+export const outOf = ({ counts }: CatalogGroup): number =>
+  counts.critical + counts.hit + counts.maintenance + counts.new;
 
 /** Sorts by status, then by name. */
 export const worstFirst = <T extends CatalogGroup | InstanceOnNode>(items: Iterable<T>): T[] =>
@@ -110,7 +125,7 @@ export const worstCheckFirst = (a: CheckRow, b: CheckRow): number =>
   STATUSES.indexOf(statusOfCheck(a)) - STATUSES.indexOf(statusOfCheck(b)) || byName(a.CheckID, b.CheckID);
 /** The `order` of a group or an instance. */
 export const orderOf = (status: Status, name: string): string =>
-  sortKeyOf(`${"abcde"[STATUSES.indexOf(status)]}${name}`);
+  sortKeyOf(`${"abcdef"[STATUSES.indexOf(status)]}${name}`);
 
 /** The tags of all instances, sorted. */
 export const tagsOf = ({ instances }: CatalogGroup): string[] =>
@@ -221,7 +236,7 @@ export function addressOf({ Address = "", Port, Meta }: Pick<ServiceRow, "Addres
 }
 
 function countsOf(instances: readonly InstanceOnNode[]): Counts {
-  const counts = { critical: 0, warning: 0, maintenance: 0, hit: 0, passing: 0 };
+  const counts = { critical: 0, warning: 0, maintenance: 0, new: 0, hit: 0, passing: 0 };
   for (const { status } of instances) counts[status]++;
   return counts;
 }

@@ -1,7 +1,15 @@
 // Turns the server's journal into lines for people, and finds the change just before a failure.
 import type { JournalRow as ApiRow } from "../types/journal.ts";
 import type { Uint64 } from "../types/records.ts";
-import { addressOf, type CheckRow, type ServiceRow, type Status, statusOfCheck } from "./catalog.ts";
+import {
+  addressOf,
+  type CheckRow,
+  hasNoResult,
+  isFailure,
+  type ServiceRow,
+  type Status,
+  statusOfCheck,
+} from "./catalog.ts";
 import type { HealthProblem } from "./problems.ts";
 import { duration, firstLine } from "./words.ts";
 
@@ -16,8 +24,6 @@ interface OtherFields {
   ServiceName: string;
   Description: string;
   Withheld: string;
-  Type: string;
-  CreateIndex: number;
 }
 type Fields = Partial<KeyRow & CheckRow & ServiceRow & OtherFields>;
 
@@ -51,6 +57,15 @@ export function authorOf({ By }: Pick<ChangesRow, "By">): string {
   return By?.Address ? `from ${By.Address}` : "";
 }
 
+/** The journal knows no expiring keys, so one that becomes lasting has no `Before`. But it is older than its row. */
+export const lostItsTtl = ({
+  Kind,
+  Index,
+  Before,
+  After,
+}: Pick<ChangesRow, "Kind" | "Index" | "Before" | "After">): boolean =>
+  Kind === "kv" && Before === null && After?.ModifyIndex === Index && After.CreateIndex! < Index;
+
 /** Null for rows that would only be noise, such as the passing check of a new instance. */
 export function changeOf(row: ChangesRow): ChangeLine | null {
   const { Kind, Key, Before, After } = row;
@@ -68,6 +83,7 @@ export function changeOf(row: ChangesRow): ChangeLine | null {
     case "kv":
       if (row.ExpiresAt !== undefined)
         return { ...common, kind: "keys", view: "kv", mark: "~", text: "was given a TTL" };
+      if (lostItsTtl(row)) return { ...common, kind: "keys", view: "kv", mark: "~", text: "had its TTL removed" };
       if ((Before?.Session ?? "") === (After?.Session ?? "")) return { ...common, kind: "keys", view: "kv" };
       if (!After) return { ...common, kind: "locks", view: "kv" };
       return {
@@ -123,11 +139,8 @@ function healthChange(row: ChangesRow): ChangeLine | null {
   // Its instance may have other checks, so the line says nothing about the whole.
   const named = `the check “${check.Name || check.CheckID}”`;
   let text = `${to === "warning" ? "has a warning from" : "fails"} ${named}`;
-  // An agent registers a check as critical, until it has a result.
-  const isNew = (side: Fields | null): boolean =>
-    side?.Status === "critical" && !side.Output && !!side.Type && side.CreateIndex === side.ModifyIndex;
-  if (!row.Before && to === "critical" && isNew(row.After)) return null;
-  if (to === "passing") text = `passes ${named}${isNew(row.Before) ? "" : " again"}`;
+  if (!row.Before && to === "critical" && hasNoResult(check)) return null;
+  if (to === "passing") text = `passes ${named}${hasNoResult(row.Before ?? {}) ? "" : " again"}`;
   if (to === "maintenance") text = "entered maintenance";
   else if (from === "maintenance") text = "left maintenance";
   else if (check.CheckID === "serfHealth") text = to === "passing" ? "answers again" : "stopped answering";
@@ -170,7 +183,7 @@ export function changeBefore(
   }: Pick<HealthProblem, "view" | "name" | "status" | "sinceMs"> & Partial<HealthProblem>,
   oldestFirst: readonly ChangeLine[],
 ): ChangeLine | undefined {
-  if (sinceMs === undefined || view !== "services" || status === "maintenance") return undefined;
+  if (sinceMs === undefined || view !== "services" || !isFailure(status)) return undefined;
   const starts = [sinceMs, ...reasons.flatMap((reason) => (reason.status === "critical" && reason.sinceMs) || [])];
   return oldestFirst.findLast(
     (change) =>

@@ -1,7 +1,15 @@
 // What the web UI's first view and the command `status` say about a whole datacenter.
 import type { FailingCheck } from "../types/journal.ts";
 import type { RouteProblem } from "../types/route-health.ts";
-import { type CatalogRow, type CheckRow, type CatalogGroup, type NodeRow, type ServiceRow, tagsOf } from "./catalog.ts";
+import {
+  type CatalogRow,
+  type CheckRow,
+  type CatalogGroup,
+  isFailure,
+  type NodeRow,
+  type ServiceRow,
+  tagsOf,
+} from "./catalog.ts";
 import type { HealthProblem } from "./problems.ts";
 import { count, someOf } from "./words.ts";
 
@@ -45,12 +53,19 @@ export const failingSinceMs = ({ Status }: CheckRow, row: SinceRow | undefined):
 export const troubleSinceMs = (check: CheckRow, row: SinceRow | undefined): number | undefined =>
   failingSinceMs(check, row?.TroubleSince === undefined ? row : { ...row, Since: row.TroubleSince });
 
-/** Maintenance is listed with the problems, but is not one. */
-export const isOpen = ({ status }: HealthProblem): boolean => status !== "maintenance";
+/** Maintenance and new instances are listed with the problems, but are none. */
+export const isOpen = ({ status }: HealthProblem): boolean => isFailure(status);
 
-/** "2 problems". `isSure` is false if something could not be checked. */
-export const headlineOf = (open: number, isSure: boolean): string =>
-  open > 0 ? count(open, "problem") : isSure ? "No problems" : "No known problems";
+/**
+ * "2 problems".
+ * @param isSure false if something could not be checked.
+ * @param stopped the number of services that get no traffic. Without a problem, maintenance has done that.
+ */
+export function headlineOf(open: number, isSure: boolean, stopped: number): string {
+  if (open > 0) return count(open, "problem");
+  if (stopped > 0) return `${count(stopped, "service gets", "services get")} no traffic`;
+  return isSure ? "No problems" : "No known problems";
+}
 
 /** ACLs filter lists silently. */
 export const MAY_BE_HIDDEN = "Your token cannot read all services and nodes, so some may be missing here.";

@@ -7,11 +7,13 @@ import {
   entry,
   type CatalogGroup,
   type InstanceOnNode,
+  isFailure,
   outOf,
   sizeOf,
   type Status,
   STATUSES,
   statusOfCheck,
+  worstCheckFirst,
 } from "./catalog.ts";
 import { byName, count, firstLine, numbers, someOf } from "./words.ts";
 
@@ -94,9 +96,9 @@ const REASONS_MAX = 3;
 export const routeText = ({ name, summary }: HealthProblem, { Service, Cause, Effect }: RouteProblem): string =>
   Service === name && Cause === summary ? Effect : `${Service} ${Cause}. ${Effect}`;
 
-/** No instance gets traffic. A service that is wholly in maintenance was taken out on purpose, and does not count. */
+/** No instance gets traffic, and some have failed. Those in maintenance were taken out on purpose. */
 const isDown = (service: CatalogGroup): boolean =>
-  outOf(service) === sizeOf(service) && service.counts.maintenance < sizeOf(service);
+  outOf(service) === sizeOf(service) && service.counts.critical + service.counts.hit > 0;
 
 /** Such an outage belongs to the node's problem. Otherwise, each service of a dead node would be a problem. */
 const isLostWithOneNode = (service: CatalogGroup): boolean =>
@@ -184,8 +186,16 @@ function causesOf(service: CatalogGroup, nodes?: Catalog["nodes"]): [key: string
   return [...causes];
 }
 
-const outputOf = (check: CheckRow): string =>
-  statusOfCheck(check) === "maintenance" ? "" : check.Output.trim() || `The check “${check.Name}” gave no output.`;
+/** What a check said. Empty if it has not failed. */
+export const outputOf = (check: CheckRow): string =>
+  !isFailure(statusOfCheck(check)) ? "" : check.Output.trim() || `The check “${check.Name}” gave no output.`;
+
+/** The checks that fail on one node or instance: on that of these which has most. */
+export const failingChecksOf = (owners: readonly { readonly checks: readonly CheckRow[] }[]): CheckRow[] =>
+  owners
+    .map(({ checks }) => checks.filter((check) => isFailure(statusOfCheck(check))))
+    .reduce((most, each) => (each.length > most.length ? each : most), [])
+    .sort(worstCheckFirst);
 
 function ofService(service: CatalogGroup, since: Since): HealthProblem[] {
   const total = sizeOf(service);
@@ -201,7 +211,7 @@ function ofService(service: CatalogGroup, since: Since): HealthProblem[] {
       summary:
         status === "maintenance"
           ? `is ${inMaintenance(checks[0]!, where)}`
-          : `${status === "critical" ? "is critical" : "has a warning"}${where}`,
+          : `${status === "new" ? "waits for the first check" : status === "critical" ? "is critical" : "has a warning"}${where}`,
       effect: "",
       reasons: [],
       output: outputOf(checks[0]!),
@@ -252,7 +262,7 @@ function reasonOf(key: string, { instances, checks }: Cause, since: Since): Reas
   const common = { key, status, instances, sinceMs: earliest(checks, since) };
   if (check.ServiceID !== "") {
     const where = isOne ? ` on ${node}` : "";
-    const state = status === "maintenance" ? inMaintenance(check, where) : `critical${where}`;
+    const state = status === "maintenance" ? inMaintenance(check, where) : status + where;
     return { ...common, text: `${subject} ${state}`, output: outputOf(check) };
   }
   const names = [...new Set(instances.map((instance) => instance.node))].sort(byName);
@@ -276,9 +286,25 @@ function earliest(checks: readonly CheckRow[], since: Since): number | undefined
     : (times as number[]).reduce((a, b) => Math.min(a, b));
 }
 
+/** The services that would lose their last instance that gets traffic, if these instances stopped getting any. */
+export function outagesWithout(instances: readonly InstanceOnNode[], { services }: Catalog): string[] {
+  const serving = instances.filter(({ status }) => status === "passing" || status === "warning");
+  const isLast = (service: CatalogGroup | undefined, lost: number): boolean =>
+    service !== undefined && outOf(service) + lost >= sizeOf(service);
+  return [...Map.groupBy(serving, ({ service }) => service)]
+    .flatMap(([name, { length }]) => (isLast(services.get(name), length) ? name : []))
+    .sort(byName);
+}
+
+/** The services in which no instance gets traffic, for any reason but that all are still new. */
+export const withoutTraffic = ({ services }: Catalog): string[] =>
+  [...services.values()]
+    .filter((service) => outOf(service) === sizeOf(service) && service.counts.new < sizeOf(service))
+    .map(({ name }) => name);
+
 /** Which services have no instance that gets traffic, and how many instances get none. */
-export function trafficSummary({ services }: Catalog): string {
-  const all = [...services.values()];
+export function trafficSummary(catalog: Catalog): string {
+  const all = [...catalog.services.values()];
   const sum = (of: (service: CatalogGroup) => number): number => all.reduce((total, service) => total + of(service), 0);
   const total = sum(({ instances }) => instances.length);
   const out = sum(outOf);
@@ -287,9 +313,11 @@ export function trafficSummary({ services }: Catalog): string {
     const state = sum(({ counts }) => counts.warning) > 0 ? "getting traffic" : "passing";
     return total === 1 ? `The only instance is ${state}.` : `All ${count(total, "instance")} are ${state}.`;
   }
-  const down = all.filter((service) => outOf(service) === service.instances.length).map(({ name }) => name);
-  const amount = `${numbers(out)} of ${count(total, "instance")} ${out === 1 ? "gets" : "get"} no traffic`;
-  return down.length === 0
-    ? `${amount}, but every service still has one that does.`
-    : `${haveNoHealthyInstance(down.sort(byName))}. In all, ${amount}.`;
+  const share = `${numbers(out)} of ${count(total, "instance")}`;
+  const fresh = sum(({ counts }) => counts.new);
+  if (out === fresh) return `${share} ${out === 1 ? "waits for its" : "wait for their"} first check.`;
+  const down = withoutTraffic(catalog);
+  const amount = `${share} ${out === 1 ? "gets" : "get"} no traffic`;
+  if (down.length > 0) return `${haveNoHealthyInstance(down.sort(byName))}. In all, ${amount}.`;
+  return fresh > 0 ? `${amount}.` : `${amount}, but every service still has one that does.`;
 }

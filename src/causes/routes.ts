@@ -1,6 +1,6 @@
 // Joins the routes that lead nowhere with the problems of the catalog, so that each cause still appears once.
 import type { RouteProblem } from "../types/route-health.ts";
-import { type Catalog, entry, orderOf } from "./catalog.ts";
+import { type Catalog, entry, isFailure, orderOf } from "./catalog.ts";
 import type { HealthProblem } from "./problems.ts";
 
 /** Whether it counts as a problem. */
@@ -12,7 +12,7 @@ export function withRoutes(problems: readonly HealthProblem[], routes: readonly 
   if (troubles.length === 0) return [...problems];
   const byName = new Map<string, HealthProblem[]>();
   for (const problem of problems)
-    if (problem.status !== "maintenance")
+    if (isFailure(problem.status))
       entry(byName, `${problem.view}/${problem.name.toLowerCase()}`, () => []).push(problem);
   const hosted = new Map<HealthProblem, RouteProblem[]>();
   const alone = new Map<string, HealthProblem>();

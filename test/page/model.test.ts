@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { addressOf, dashboardUrl, placeOf } from "../../page/model/address.ts";
 import type { ChangesRow } from "../../src/causes/changes.ts";
-import { diffLines, mergeLines } from "../../page/model/diff.ts";
+import { bothOf, diffLines, mergeLines } from "../../page/model/diff.ts";
 import { ReceivedHistory } from "../../page/model/journal.ts";
 import { formatJson, jsonFault, scalarWarning } from "../../page/model/json.ts";
 import { batchesOf } from "../../page/model/key-writes.ts";
-import { childrenOf, textOf, valueOf } from "../../page/model/keys.ts";
+import { childrenOf, commonPrefix, textOf, valueOf } from "../../page/model/keys.ts";
+import { NewChecks } from "../../page/model/new-checks.ts";
 import { problemsOf } from "../../src/causes/problems.ts";
 import { bestMatches, serviceFilter } from "../../page/model/search.ts";
 import { shellWord, ttlText } from "../../page/model/words.ts";
@@ -165,4 +166,47 @@ test("the editor warns when a scalar stops being JSON, and never about plain tex
     ["1.2.3", "1.2.4"],
   ])
     assert.equal(scalarWarning(before, draft), null);
+});
+
+test("web page: keeping both changes stores a line that both added once, but leaves different blocks whole", () => {
+  const both = (...sides: string[]) => {
+    const [base = [], theirs = [], mine = []] = sides.map((side) => (side ? side.split("|") : []));
+    return bothOf({ base, theirs, mine })?.join("|");
+  };
+  assert.equal(both("", "x|a", "b|x"), "x|a|b");
+  assert.equal(both("", "x", "x|y"), "x|y");
+  assert.equal(both("a", "A|x", "a|x"), "A|x");
+  assert.equal(both("a|b|c", "A|b|c", "A|b|C"), "A|b|C");
+  assert.equal(both("a|b", "A|b", "a|B"), "A|B");
+  assert.equal(both("", "{|  a: 1|},", "{|  b: 2|},"), "{|  a: 1|},|{|  b: 2|},");
+  assert.equal(both("", "- a:|  port: 80", "- b:|  port: 80"), "- a:|  port: 80|- b:|  port: 80");
+  assert.equal(both("", "[a]|port=80", "[b]|port=80"), "[a]|port=80|[b]|port=80");
+  assert.equal(both("a", "theirs", "mine"), undefined);
+});
+
+test("web page: the common prefix of keys is a whole folder, or the only key", () => {
+  const prefixes = [["a/b/c"], ["a/b/c", "a/b/cd"], ["a/b/c", "a/bc/d"], ["a/", "a/b"], ["a", "b"]].map(commonPrefix);
+  assert.deepEqual(prefixes, ["a/b/c", "a/b/", "a/", "a/", ""]);
+});
+
+test("web page: a check without a result is new for a while, and then a problem", (t) => {
+  const timers: (() => void)[] = [];
+  t.mock.method(globalThis, "setTimeout", (fire: () => void) => timers.push(fire));
+  const builder = build();
+  let redraws = 0;
+  const newChecks = new NewChecks(builder, () => redraws++);
+  const fresh = (node: string, Type: string) => ({ ...check(node, "web", "critical"), Output: "", Type });
+  const silent = fresh("a", "http");
+  const answering = fresh("b", "http");
+  const ttl = fresh("c", "ttl");
+  const counts = () => {
+    const { new: waiting, critical, passing } = builder.read().services.get("web")!.counts;
+    return [waiting, critical, passing];
+  };
+  for (const row of [silent, answering, ttl]) newChecks.change(undefined, row);
+  t.mock.restoreAll();
+  assert.deepEqual(counts(), [2, 1, 0]);
+  newChecks.change(answering, { ...answering, Status: "passing" });
+  for (const fire of timers) fire();
+  assert.deepEqual([counts(), redraws], [[0, 2, 1], 1]);
 });

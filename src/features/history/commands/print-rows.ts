@@ -1,4 +1,5 @@
 // Prints the journal's rows as a table.
+import { lostItsTtl } from "../../../causes/changes.ts";
 import { localTime } from "../../../cli/moment.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { columns } from "../../../cli/table.ts";
@@ -33,11 +34,13 @@ export function rowsTable(rows: readonly JournalRow[], nowMs: number, showsWhat:
   return columns([["Index", "When", "", "Who", "From", ...(showsWhat ? ["What"] : []), "Change"], ...lines]);
 }
 
-function changeText({ Kind, Before, After, ExpiresAt }: JournalRow): string {
+function changeText(row: JournalRow): string {
+  const { Kind, Before, After, ExpiresAt } = row;
   if (Kind === "restore") return "restored from a snapshot";
   if (Kind === "forget") return "old values forgotten";
   if (ExpiresAt !== undefined) return `given a TTL, until ${localTime(Date.parse(ExpiresAt))}`;
   if (After === null) return "deleted";
+  if (lostItsTtl(row)) return `TTL removed, ${sizeText(After)}`;
   if (Kind === "kv") return keyChange(Before, After);
   if (Kind === "check")
     return `${Before === null ? "created," : `${Before["Status"] as string} →`} ${After["Status"] as string}  ${clipped(After["Output"] as string)}`;

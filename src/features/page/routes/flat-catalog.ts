@@ -1,7 +1,12 @@
 // The catalog as the web UI watches it: one short row for each node, instance and check. A changed check then costs
 // one small message, instead of its whole node.
+import { hasNoResult } from "../../../causes/catalog.ts";
 import { type WatchRow, rowOf } from "../../../http/watch/diff.ts";
 import type { NodeInfo } from "../endpoints/catalog.ts";
+
+const CHECK_FIELDS = ["Node", "CheckID", "Name", "Status", "ServiceID", "Output", "Notes"] as const;
+/** With these, the web UI can tell a check that has not run yet from one that fails. */
+const NEW_CHECK_FIELDS = [...CHECK_FIELDS, "Type", "CreateIndex", "ModifyIndex"] as const;
 
 /** Records are immutable, so on a server only changed ones are encoded again. Their text is not kept. */
 const known = new WeakMap<object, Omit<WatchRow, "json">>();
@@ -27,6 +32,6 @@ export function* flatCatalog(nodes: readonly NodeInfo[]): Generator<WatchRow> {
     for (const each of Services)
       yield flatRow("service", each.ID, each, ["Node", "ID", "Service", "Address", "Port", "Tags", "Meta"]);
     for (const each of Checks)
-      yield flatRow("check", each.CheckID, each, ["Node", "CheckID", "Name", "Status", "ServiceID", "Output", "Notes"]);
+      yield flatRow("check", each.CheckID, each, hasNoResult(each) ? NEW_CHECK_FIELDS : CHECK_FIELDS);
   }
 }

@@ -26,7 +26,14 @@ import {
   routedWith,
   troubleSinceMs,
 } from "../../../../causes/overview.ts";
-import { byUrgency, type HealthProblem, problemsOf, routeText, trafficSummary } from "../../../../causes/problems.ts";
+import {
+  byUrgency,
+  type HealthProblem,
+  problemsOf,
+  routeText,
+  trafficSummary,
+  withoutTraffic,
+} from "../../../../causes/problems.ts";
 import { concerns, marked, withRoutes } from "../../../../causes/routes.ts";
 import { serverSummary } from "../../../../causes/servers.ts";
 import { count, firstLine, numbers } from "../../../../causes/words.ts";
@@ -172,7 +179,7 @@ function verdictOf(
   const isOut = name !== undefined && !isPartial && services.every((service) => outOf(service) === sizeOf(service));
   const meant = nearest(name ?? "", facts.names).filter((each) => each !== name);
 
-  let Headline = headlineOf(open + expired.length, isSure);
+  let Headline = headlineOf(open + expired.length, isSure, name === undefined ? withoutTraffic(catalog).length : 0);
   if (isEmpty && name !== undefined) Headline = isPartial ? "No instance is visible" : "Not registered";
   else if (open === 0 && gone.length > 0) Headline = count(gone.length, "open alert");
   else if (open + expired.length === 0 && isEmpty)
