@@ -3,6 +3,7 @@ import type { KeyDeletion, KeyDeletions, UndoPreview } from "../../src/types/jou
 import { commonPrefix } from "../model/keys.ts";
 import { count } from "../model/words.ts";
 import { agent, get } from "./agent.ts";
+import { noLeaderSince } from "./connection.ts";
 import { writeKeys } from "./key-writes.ts";
 import { pathOf, readEntry } from "./keys.ts";
 
@@ -22,7 +23,7 @@ export async function readDeletions(folder: string, searches: number): Promise<F
   if (agent.peek()?.isConsul) return null;
   const pages: KeyDeletions[] = [];
   while (pages.length < searches && pages.at(-1)?.Next !== null) {
-    const query = { until: pages.at(-1)?.Next ?? undefined };
+    const query = { until: pages.at(-1)?.Next ?? undefined, stale: noLeaderSince.peek() !== null };
     const page = await get<KeyDeletions | null>(`history/deleted/${pathOf(folder)}`, query, null);
     if (page === null) return null;
     pages.push(page);
@@ -51,7 +52,7 @@ async function readLost(folder: string, { FirstIndex, LastIndex }: KeyDeletion) 
 export async function restoreDeletion(folder: string, deletion: KeyDeletion): Promise<void> {
   const { missing, entries } = await readLost(folder, deletion);
   const lacking =
-    missing > entries.length ? `The history lacks the values of ${count(missing - entries.length, "key")}.` : "";
+    missing > entries.length ? `The history has no value for ${count(missing - entries.length, "key")}.` : "";
   if (entries.length === 0) throw new Error(`Nothing was written. ${lacking}`);
   const restored = (keys: number): string => `Restored ${count(keys, "key")}${folder && ` below ${folder}`}`;
   const edits = entries.map(({ Key, Value, Flags }) => ({ key: Key, before: null, after: { Value, Flags } }));

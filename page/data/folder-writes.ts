@@ -1,6 +1,6 @@
 // Deletes and moves folders whose keys apps keep writing. A compare-and-set alone would fail at each heartbeat.
 import type { KeyEdit } from "../model/key-writes.ts";
-import type { KeyEntry } from "../model/keys.ts";
+import { isFolder, type KeyEntry } from "../model/keys.ts";
 import { count, numbers } from "../model/words.ts";
 import { get } from "./agent.ts";
 import { type Contended, writeKeys } from "./key-writes.ts";
@@ -25,15 +25,18 @@ export async function deleteFolder(folder: string, listed: readonly KeyEntry[]):
       return rest.flatMap((edit) => (edit === refused ? again : edit));
     },
     async outcome(made) {
-      const left = await get<string[]>(pathOf(folder), { keys: true }, []).catch(() => null);
-      isEmpty = left?.length === 0;
-      return [deleted(made.length), left ? leftText(left, locked) : "Could not check whether any keys are left."];
+      const warning = await warningAbout(folder, locked);
+      isEmpty = warning === "";
+      return [deleted(made.length), warning];
     },
   });
   return isEmpty;
 }
 
-function leftText(left: readonly string[], locked: ReadonlySet<string>): string {
+/** Names the keys of a folder that should be empty now. */
+async function warningAbout(folder: string, locked: ReadonlySet<string> = new Set()): Promise<string> {
+  const left = await get<string[]>(pathOf(folder), { keys: true }, []).catch(() => null);
+  if (left === null) return "Could not check whether any keys are left.";
   if (left.length === 0) return "";
   const named = left
     .toSorted((a, b) => +locked.has(b) - +locked.has(a))
@@ -43,12 +46,14 @@ function leftText(left: readonly string[], locked: ReadonlySet<string>): string 
   return `${count(left.length, "key stays", "keys stay")}: ${named.join(", ")}${more}.`;
 }
 
-/** Lets a move go on with the newest value of a key. Its copy stands just before its deletion. */
-export const following: Contended = {
+/** Lets a move go on with the newest value of a key, and names the keys that its folder has afterwards. */
+export const moving = (from: string, done: string): Contended => ({
   async amend(refused, rest) {
+    // A key's copy stands just before its deletion.
     const at = rest.indexOf(refused);
     const copy = rest[at - 1];
     const now = refused.after === null && copy?.after === refused.before ? await readEntry(refused.key) : undefined;
     return now && !now.Session ? rest.toSpliced(at - 1, 2, { ...copy!, after: now }, deletionOf(now)) : null;
   },
-};
+  outcome: async () => [done, isFolder(from) ? await warningAbout(from) : ""],
+});

@@ -8,7 +8,7 @@ import { get } from "./agent.ts";
 import type { ChangesPage } from "./key-history.ts";
 import { pathOf } from "./keys.ts";
 import { isOnline } from "./reads.ts";
-import { journal, lastChangeMs, olderChanges } from "./store.ts";
+import { lastChangeMs, oldestHeldMs } from "./store.ts";
 
 /** A holder may rewrite its key. Behind more writes than this, the time of the lock is known only to be older. */
 const LOCK_ROWS_MAX = 20;
@@ -20,8 +20,6 @@ export interface KeyTime {
   /** The real time is before `ms`. */
   readonly isEarlier?: boolean;
 }
-
-const lacksOlderRows = computed(() => journal.value.isLoaded && olderChanges().isCut);
 
 async function readTime(kind: "kv" | "lock", key: string): Promise<KeyTime | undefined> {
   const { Rows } = await get<ChangesPage>(`history/${pathOf(key)}`, { limit: kind === "kv" ? 1 : LOCK_ROWS_MAX });
@@ -35,7 +33,7 @@ async function readTime(kind: "kv" | "lock", key: string): Promise<KeyTime | und
 export function useKeyTime(kind: "kv" | "lock", key: string): KeyTime | undefined {
   const [read, setRead] = useState<{ key: string; time: KeyTime | undefined }>();
   const heldMs = useMemo(() => computed(() => lastChangeMs(kind, key)), [kind, key]).value;
-  const mustRead = heldMs === undefined && lacksOlderRows.value && !isFolder(key) && isOnline.value;
+  const mustRead = heldMs === undefined && oldestHeldMs.value !== undefined && !isFolder(key) && isOnline.value;
   useEffect(() => {
     if (!mustRead) return undefined;
     // Without a time the cell stays empty, which needs no message.

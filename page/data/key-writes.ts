@@ -18,7 +18,7 @@ export interface Contended {
 }
 
 /** A key that is refused more often is not merely busy. */
-const AMENDMENTS_MAX = 5;
+const AMENDMENTS_MAX = 20;
 
 /** Applies edits and offers to undo them. @throws Error that says how far it got. */
 export async function writeKeys(done: string, edits: readonly KeyEdit[], contended?: Contended): Promise<void> {

@@ -1,7 +1,7 @@
 // The live data that several views share.
 import { computed, effect } from "@preact/signals";
 import { CatalogBuilder, type CatalogRow, type CheckRow, worstFirst } from "../../src/causes/catalog.ts";
-import type { ChangesRow } from "../../src/causes/changes.ts";
+import { type ChangesRow, timeOf } from "../../src/causes/changes.ts";
 import {
   failingSinceMs,
   isObjectItself,
@@ -86,6 +86,11 @@ function readOlderChanges(): void {
 /** Never loaded from a Consul, which keeps no journal. */
 export const journal = computed(() => ({ ...journalFeed.state.value, history }));
 export const hasJournal = computed(() => journal.value.isLoaded);
+/** If the server has older rows than the page: when the page's oldest was written. */
+export const oldestHeldMs = computed(() => {
+  const [oldest] = journal.value.history.rows;
+  return oldest && olderChanges().isCut ? timeOf(oldest) : undefined;
+});
 export const lastChangeMs = (kind: string, name: string): number | undefined =>
   journal.value.history.lastMs(kind, name);
 

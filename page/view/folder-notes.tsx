@@ -37,10 +37,19 @@ export function DeletedKeys({ folder }: { folder: string }) {
   // The agent has no history, or the token may not list this folder. The table says so.
   if (found === null || [403, 501].includes(statusOf(error))) return null;
   if (found === undefined)
-    return error === undefined ? null : <p class="foot">Cannot look for deleted keys. {messageOf(error)}</p>;
+    return (
+      <p class="searched dim">
+        {error === undefined ? "Looking for deleted keys…" : `Cannot look for deleted keys. ${messageOf(error)}`}
+      </p>
+    );
   const { deletions, unlisted, reachedMs, hasMore, isThinned } = found;
-  const largest = deletions.toSorted((a, b) => b.Missing - a.Missing).slice(0, isUnfolded ? Infinity : DELETIONS_SHOWN);
-  const shown = deletions.filter((each) => largest.includes(each));
+  // A folder that was deleted twice should be offered once, with its later values.
+  const weight = ({ Missing, Superseded }: KeyDeletion): number => Missing - Superseded;
+  const largest = deletions
+    .filter((each) => weight(each) > 0)
+    .sort((a, b) => weight(b) - weight(a))
+    .slice(0, DELETIONS_SHOWN);
+  const shown = deletions.filter((each) => isUnfolded || largest.includes(each));
   return (
     <section aria-label="Deleted keys" class={shown.length > 0 ? "note" : ""}>
       {shown.length > 0 && (
@@ -56,7 +65,7 @@ export function DeletedKeys({ folder }: { folder: string }) {
         {isThinned && "It has dropped some changes of this folder. "}
         {isUnfolded && unlisted > 0 && `${count(unlisted, "smaller deletion is", "smaller deletions are")} not shown. `}
         {shown.length < deletions.length && (
-          <Button run={() => unfold(true)}>Show {count(deletions.length - shown.length, "smaller deletion")}</Button>
+          <Button run={() => unfold(true)}>Show {count(deletions.length - shown.length, "more deletion")}</Button>
         )}{" "}
         {hasMore &&
           (found.searches < searches ? (
@@ -70,16 +79,17 @@ export function DeletedKeys({ folder }: { folder: string }) {
 }
 
 function Offer({ folder, of }: { folder: string; of: KeyDeletion }) {
-  const { Missing, Lacking, Keys, Time } = of;
+  const { Missing, Lacking, Superseded, Keys, Time } = of;
   const names = Keys.map((key) => key.slice(folder.length) || key).join(", ");
   const author = authorOf(of);
   return (
     <>
       <p>
-        {count(Missing, "key was", "keys were")} deleted at {exactTime(Date.parse(Time))}
+        {count(Missing, "key was", "keys were")} deleted at <time>{exactTime(Date.parse(Time))}</time>
         {author && ` ${author}`}: {names}
         {Missing > Keys.length && ` and ${numbers(Missing - Keys.length)} more`}.
-        {Lacking > 0 && ` The history lacks the values of ${count(Lacking, "key")}.`}
+        {Lacking > 0 && ` The history has no value for ${count(Lacking, "key")}.`}
+        {Superseded > 0 && ` ${count(Superseded, "key")} had newer values afterwards, which a later deletion offers.`}
       </p>
       {Missing > Lacking && Keys.every((key) => canWrite("key", key)) && (
         <Button run={() => restoreDeletion(folder, of)}>Restore {count(Missing - Lacking, "key")}</Button>

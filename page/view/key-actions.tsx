@@ -1,5 +1,5 @@
 // Creates, copies, moves and deletes keys and folders.
-import { deleteFolder, deletionOf, following } from "../data/folder-writes.ts";
+import { deleteFolder, deletionOf, moving } from "../data/folder-writes.ts";
 import { writeKeys } from "../data/key-writes.ts";
 import { readEntries } from "../data/keys.ts";
 import { go, href } from "../data/place.ts";
@@ -39,7 +39,8 @@ async function transfer(from: string, given: string, moves: boolean): Promise<vo
     { key: targetOf(each), before: null, after: each },
     ...(moves ? [deletionOf(each)] : []),
   ]);
-  await writeKeys(`${moves ? "Moved" : "Copied"} ${count(entries.length, "key")} to ${to}`, edits, following);
+  const done = `${moves ? "Moved" : "Copied"} ${count(entries.length, "key")} to ${to}`;
+  await writeKeys(done, edits, moves ? moving(from, done) : undefined);
   go(href("kv", to));
 }
 

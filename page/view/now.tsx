@@ -24,7 +24,8 @@ export function Now() {
   const isWaiting = !state.isLoaded || (open === 0 && areRoutesChecked.value === undefined);
   const isSure = areRoutesChecked.value && !routeProblems.value.some(({ State }) => State === "unchecked");
   const hasNew = problems.value.some(({ status }) => status === "new");
-  const title = isWaiting || isBlind ? "Now" : headlineOf(open, !!isSure && !hasNew, withoutTraffic(state).length);
+  const title =
+    isWaiting || isBlind ? "Now" : headlineOf(open, !!isSure && !hasNew && seesCatalog(), withoutTraffic(state).length);
   return (
     <Split side={hasJournal.value && <Changes />}>
       <Head

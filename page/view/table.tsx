@@ -2,7 +2,7 @@
 import { computed } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { hasJournal, lastChangeMs } from "../data/store.ts";
+import { hasJournal, lastChangeMs, oldestHeldMs } from "../data/store.ts";
 import type { InstanceOnNode } from "../../src/causes/catalog.ts";
 import { RowHeights } from "../model/table-layout.ts";
 import { count } from "../model/words.ts";
@@ -216,5 +216,10 @@ function LastChange({
       Math.max(lastChangeMs(kind, name) ?? 0, ...lost.map((node) => lastChangeMs("nodes", node) ?? 0)),
     );
   }, [kind, name, instances]);
-  return <Age ms={latest.value || undefined} after={after} />;
+  // Only keys have an index in the journal. Finding another record's older change would search all of it.
+  return latest.value ? (
+    <Age ms={latest.value} after={after} />
+  ) : (
+    <Age ms={oldestHeldMs.value} before="over " after={after} />
+  );
 }

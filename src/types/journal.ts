@@ -96,6 +96,8 @@ export interface KeyDeletion {
   Missing: number;
   /** How many of them the journal has no value for. */
   Lacking: number;
+  /** How many of them were written and deleted again later, so that this deletion has their older values. */
+  Superseded: number;
   /** Up to three of them, or all with `?keys`. */
   Keys: string[];
 }

@@ -38,6 +38,8 @@ test("web UI: a node's services may be hidden from a token that reads only nodes
   assert.doesNotMatch(await visitor.page.innerText("main"), /No service runs here|0 of 0/);
   await visitor.click("button", "Remove node…");
   await visitor.sees("also removes any instances that your token cannot read", "dialog");
+  await visitor.goTo("now");
+  await visitor.sees("No known problems", "h1");
 });
 
 test("web UI: the draft of a policy is there after its author's token was deleted", async (t) => {
@@ -130,6 +132,7 @@ test("web UI: the times of keys and locks outlast 400 other changes, and a remov
   await put("txn", [{ KV: { Verb: "set", Key: "code", Value: btoa("1") } }]);
   await using visitor = await open("now");
   await visitor.sees("code had its TTL removed");
+  await visitor.sees(/^over \d+ (s|min) ago$/, "td time");
   await visitor.goTo("locks");
   await visitor.sees(/^\d+ (s|min)$/, "table[aria-label=Locks] time");
   await visitor.goTo("kv/jobs/");

@@ -47,9 +47,9 @@ onBoth("all of 1,200 deleted keys come back, but those that the history has forg
   await send(place, "DELETE", "kv/big/11?recurse");
   await send(place, "DELETE", "history/kv/big/119?recurse");
   await visitor.page.reload();
-  await visitor.sees(/111 keys were deleted.*The history lacks the values of 11 keys/, OFFERS);
+  await visitor.sees(/111 keys were deleted.*The history has no value for 11 keys/, OFFERS);
   await visitor.click("button", "Restore 100 keys");
-  await visitor.sees("The history lacks the values of 11 keys.", ".notices");
+  await visitor.sees("The history has no value for 11 keys.", ".notices");
   assert.equal((await keysOf(place, "big/")).length, 1189);
 });
 
@@ -85,6 +85,21 @@ onBoth("each deletion in a folder is offered with its time", async (place, open)
   await visitor.sees(/^2 keys were deleted[^R]*Restore 2 keysThe history was searched/, OFFERS);
 });
 
+onBoth("a folder that was deleted twice is offered with its later values first", async (place, open) => {
+  for (const value of ["old", "new"]) {
+    await send(place, "PUT", "kv/twice/key", value);
+    await send(place, "DELETE", "kv/twice/?recurse");
+  }
+  await using visitor = await open("twice/");
+  await visitor.sees("Show 1 more deletion", OFFERS);
+  assert.equal(await visitor.page.getByRole("button", { name: "Restore" }).count(), 1);
+  await visitor.click("button", "Show 1 more deletion");
+  await visitor.sees("1 key had newer values afterwards", OFFERS);
+  await visitor.click("button", "Restore 1 key");
+  await visitor.sees("Restored 1 key");
+  assert.equal(await send(place, "GET", "kv/twice/key?raw"), "new");
+});
+
 onBoth("a subfolder that was moved is not offered, also if an app wrote it meanwhile", async (place, open) => {
   await fillKeys(place, "top/sub/", 70);
   await send(place, "PUT", "kv/top/stays");
@@ -98,9 +113,15 @@ onBoth("a subfolder that was moved is not offered, also if an app wrote it meanw
       times: 1,
     },
   );
+  await visitor.page.route(/\?keys/, (route) => send(place, "PUT", "kv/top/sub/late").then(() => route.continue()), {
+    times: 1,
+  });
   await visitor.click("button", "Move folder");
-  await visitor.sees("Moved 70 keys");
-  assert.deepEqual([await keysOf(place, "top/"), await send(place, "GET", "kv/moved/9?raw")], [["top/stays"], "beat"]);
+  await visitor.sees(/Moved 70 keys.*1 key stays: top\/sub\/late/, ".notices");
+  assert.deepEqual(
+    [await keysOf(place, "top/"), await send(place, "GET", "kv/moved/9?raw")],
+    [["top/stays", "top/sub/late"], "beat"],
+  );
   await visitor.goTo("kv/top/");
   await visitor.sees("No deleted keys were found", OFFERS);
 });

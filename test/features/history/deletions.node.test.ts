@@ -82,6 +82,11 @@ test("a pause, or a write of one of its keys, ends a deletion", async () => {
   }
   for (const method of ["PUT", "DELETE"]) await manage(agent, method, "kv/a/2");
   assert.deepEqual(await keysOf(agent, "a/"), ["a/2", "a/2 a/3", "a/0 a/1"]);
+  const { Deletions } = await search(agent, "a/");
+  assert.deepEqual(
+    Deletions.map(({ Superseded }) => Superseded),
+    [0, 1, 0],
+  );
 });
 
 test("a queue's deletions do not crowd out a folder's, and forgotten values are counted", async () => {

@@ -15,6 +15,8 @@ export interface KeyGroup {
   readonly keys: Set<string>;
   /** How many of them have no old value in the journal. */
   lacking: number;
+  /** How many of them a later deletion has too. */
+  superseded: number;
   firstIndex: number;
   firstMs: number;
   readonly lastIndex: number;
@@ -42,6 +44,7 @@ function contentOf(entry: KVEntry): string | null {
 /** Takes all rows of some writes, newest first. */
 export class DeletionGrouper {
   readonly #groups: KeyGroup[] = [];
+  readonly #deletedLater = new Set<string>();
   #open: KeyGroup | null = null;
   #write: Write | null = null;
 
@@ -93,13 +96,23 @@ export class DeletionGrouper {
     if (write.precedesGroup || (isApart && lost.length > 0)) this.#open = null;
     if (lost.length === 0) return;
     if (this.#open === null) {
-      this.#open = { keys: new Set(), lacking: 0, firstIndex: index, firstMs: atMs, lastIndex: index, by };
+      this.#open = {
+        keys: new Set(),
+        lacking: 0,
+        superseded: 0,
+        firstIndex: index,
+        firstMs: atMs,
+        lastIndex: index,
+        by,
+      };
       this.#groups.push(this.#open);
     }
     const group = Object.assign(this.#open, { firstIndex: index, firstMs: atMs });
     for (const { key, content } of lost) {
       group.keys.add(key);
       if (content === null) group.lacking += 1;
+      if (this.#deletedLater.has(key)) group.superseded += 1;
+      this.#deletedLater.add(key);
     }
   }
 }

@@ -86,14 +86,16 @@ async function deletionsIn(
   });
 
   const groups = grouper.finish();
-  const listed = groups.toSorted((a, b) => b.keys.size - a.keys.size).slice(0, DELETIONS_MAX);
-  const shown = ({ keys, lacking, firstIndex, firstMs, lastIndex, by }: KeyGroup): KeyDeletion => ({
+  const weight = ({ keys, superseded }: KeyGroup): number => keys.size - superseded;
+  const listed = groups.toSorted((a, b) => weight(b) - weight(a)).slice(0, DELETIONS_MAX);
+  const shown = ({ keys, lacking, superseded, firstIndex, firstMs, lastIndex, by }: KeyGroup): KeyDeletion => ({
     FirstIndex: firstIndex,
     LastIndex: lastIndex,
     Time: timeOf(firstMs),
     ...(by !== undefined && { By: visibleAuthor(authorOf(by), rights, state) }),
     Missing: keys.size,
     Lacking: lacking,
+    Superseded: superseded,
     Keys: [...keys].slice(hasAllKeys ? 0 : -EXAMPLES_MAX).reverse(),
   });
   return {
