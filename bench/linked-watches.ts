@@ -1,6 +1,6 @@
 // Counts the calls that fifty idle watches cause on a link to a Worker, over an hour of virtual time.
 //   node bench/linked-watches.ts
-import { billedLink, WAYS } from "../test/rpc/billed-link.ts";
+import { billedLink, WAYS } from "../test/rpc/reads/billed-link.ts";
 
 async function measure(way: string, note = "", options: Parameters<typeof billedLink>[0] = {}): Promise<void> {
   const link = await billedLink({ size: 3, ...options });

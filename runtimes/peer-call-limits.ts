@@ -1,8 +1,8 @@
 // Types and checks for incoming calls from other agents, shared by all runtimes.
 import type { TlsConnection } from "../src/platform.ts";
-import { FORWARD_PATH } from "../src/rpc/forward-request.ts";
-import { MESSAGE_PATH } from "../src/rpc/raft-message-sender.ts";
-import { ENROLL_PATH } from "../src/rpc/tls-policy.ts";
+import { FORWARD_PATH } from "../src/rpc/forward/forward-request.ts";
+import { MESSAGE_PATH } from "../src/rpc/wire/raft-message-sender.ts";
+import { ENROLL_PATH } from "../src/rpc/seal/tls-policy.ts";
 
 /** Answers a call: `RunningAgent.peer`. `from` is the IP address that the connection comes from. */
 export type PeerHandle = (

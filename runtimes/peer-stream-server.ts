@@ -1,5 +1,5 @@
 // The listener's end of a stream. Passes each call to the agent and sends the replies in the order they finish.
-import { MESSAGE_PATH } from "../src/rpc/raft-message-sender.ts";
+import { MESSAGE_PATH } from "../src/rpc/wire/raft-message-sender.ts";
 import { concat, lengthOf } from "../src/util/bytes.ts";
 import { borrow, giveBack } from "../src/util/spare-buffers.ts";
 import type { BodyBudget } from "./peer-body-budget.ts";

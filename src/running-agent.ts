@@ -11,7 +11,7 @@ import { refuseOldRuntime } from "./client/old-runtime.mjs";
 import type { AgentConfig } from "./config/agent-config.ts";
 import { loadPatterns } from "./filter/regex.ts";
 import type { TlsConnection } from "./platform.ts";
-import type { GatewayDispatcher } from "./rpc/gateway-incoming.ts";
+import type { GatewayDispatcher } from "./rpc/wire/gateway-incoming.ts";
 import { lazy } from "./util/lazy.ts";
 import type { HeaderRoom } from "./http/body-budget.ts";
 import { HttpApp } from "./http/app.ts";

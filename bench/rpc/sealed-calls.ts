@@ -4,9 +4,9 @@
 //
 //   node bench/rpc/sealed-calls.ts        bun bench/rpc/sealed-calls.ts        deno run -A bench/rpc/sealed-calls.ts
 import { cipher } from "../../runtimes/node/cipher.ts";
-import { RefusalLog } from "../../src/rpc/refusal-log.ts";
-import { Seal } from "../../src/rpc/seal.ts";
-import { type CallHandler, SealedDispatcher, SealedPeers } from "../../src/rpc/sealed-peers.ts";
+import { RefusalLog } from "../../src/rpc/seal/refusal-log.ts";
+import { Seal } from "../../src/rpc/seal/seal.ts";
+import { type CallHandler, SealedDispatcher, SealedPeers } from "../../src/rpc/seal/sealed-peers.ts";
 
 const SIZES = [200, 2048, 16_384, 65_536, 1_048_576];
 const RUN_MS = 500;

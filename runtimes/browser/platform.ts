@@ -12,7 +12,7 @@ import type {
   Platform,
   ReportEvent,
 } from "../../src/platform.ts";
-import { readReply } from "../../src/rpc/read-reply.ts";
+import { readReply } from "../../src/rpc/wire/read-reply.ts";
 import { SingleCall } from "../../src/rpc/link/single-call.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { webCipher } from "./cipher.ts";

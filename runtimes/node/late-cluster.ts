@@ -5,7 +5,7 @@ import { looksForGroup } from "../../src/agent/serving/dev-bootstrap.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { canonicalTarget } from "../../src/http/canonical-path.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
-import { PING_PATH } from "../../src/rpc/ping.ts";
+import { PING_PATH } from "../../src/rpc/servers/ping.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
 const PAUSE_MS = 1000;

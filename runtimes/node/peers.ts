@@ -5,7 +5,7 @@ import { Agent, type AgentOptions, type IncomingMessage, request, type ServerRes
 import type { Socket } from "node:net";
 import type { Peers } from "../../src/platform.ts";
 import { SingleCall } from "../../src/rpc/link/single-call.ts";
-import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
+import { CERTIFICATE_REQUIRED } from "../../src/rpc/seal/tls-policy.ts";
 import { type ErrorOptions, OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
 import { joinHostPort } from "../../src/util/ip-address.ts";

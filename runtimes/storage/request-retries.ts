@@ -1,7 +1,7 @@
 // Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
 // and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
 import { LOWEST_BYTES_PER_MS } from "../../src/rpc/link/link.ts";
-import { readReply } from "../../src/rpc/read-reply.ts";
+import { readReply } from "../../src/rpc/wire/read-reply.ts";
 import { backoffMs } from "../../src/util/backoff.ts";
 import { reasonOf } from "../../src/util/error-reason.ts";
 import type { StorageLink } from "./storage-link.ts";

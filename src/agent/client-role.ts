@@ -1,10 +1,10 @@
 // What only a client agent has: the list of servers that it forwards to, kept in line with the LAN pool.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
-import type { Peer } from "../rpc/peer-calls.ts";
-import { ping } from "../rpc/ping.ts";
-import { ReadReplicaList } from "../rpc/read-replica-list.ts";
-import { ServerList } from "../rpc/server-list.ts";
-import type { Successor } from "../rpc/which-cluster.ts";
+import type { Peer } from "../rpc/wire/peer-calls.ts";
+import { ping } from "../rpc/servers/ping.ts";
+import { ReadReplicaList } from "../rpc/servers/read-replica-list.ts";
+import { ServerList } from "../rpc/servers/server-list.ts";
+import type { Successor } from "../rpc/servers/which-cluster.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";
 import { serverTags } from "./pool/member-tags.ts";
 import type { AgentRole } from "./role.ts";

@@ -1,8 +1,8 @@
 // Tells operators what an agent has measured of its links to servers: in the log, in metrics, and through `doctor`.
 // Only callers measure, and a server does not call client agents, so nothing here grows with their number.
 import type { RateMeter } from "../rpc/link/rate-meter.ts";
-import type { Peer } from "../rpc/peer-calls.ts";
-import { PING_PATH, STARVED } from "../rpc/ping.ts";
+import type { Peer } from "../rpc/wire/peer-calls.ts";
+import { PING_PATH, STARVED } from "../rpc/servers/ping.ts";
 import { WITNESS_NAME } from "../server/group/server-health.ts";
 import { OperationalError } from "../types/error.ts";
 import {

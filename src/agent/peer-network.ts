@@ -1,13 +1,13 @@
 // An agent's calls to and from other agents: sealed on its own ports, and protected by a token at gateways.
 import type { AgentConfig } from "../config/config-types.ts";
 import type { Peers, TlsConnection } from "../platform.ts";
-import { CallDrain } from "../rpc/drain-forwarded.ts";
-import { serveAction } from "../rpc/serve-forwarded.ts";
-import { type GatewayCaller, GatewayDispatcher } from "../rpc/gateway-incoming.ts";
-import { PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
-import { RequestIds, RequestOutcomes } from "../rpc/deduplicate-commands.ts";
+import { CallDrain } from "../rpc/forward/drain-forwarded.ts";
+import { serveAction } from "../rpc/forward/serve-forwarded.ts";
+import { type GatewayCaller, GatewayDispatcher } from "../rpc/wire/gateway-incoming.ts";
+import { PeerClient, PeerDispatcher } from "../rpc/wire/peer-calls.ts";
+import { RequestIds, RequestOutcomes } from "../rpc/forward/deduplicate-commands.ts";
 import type { AnyEndpoint } from "../rpc/request.ts";
-import type { Route } from "../rpc/route.ts";
+import type { Route } from "../rpc/route/route.ts";
 import type { AgentBasics } from "./agent-options.ts";
 import { Encryption } from "./keys/encryption.ts";
 import { memberHandler, memberPeers } from "./keys/member-calls.ts";

@@ -1,7 +1,7 @@
 // The one difference between a server and a client agent, as the rest of the agent sees it.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
-import type { Upstream } from "../rpc/route-dependencies.ts";
-import type { Successor } from "../rpc/which-cluster.ts";
+import type { Upstream } from "../rpc/route/route-dependencies.ts";
+import type { Successor } from "../rpc/servers/which-cluster.ts";
 import type { Server } from "../server/server.ts";
 import type { Part } from "./agent-part.ts";
 import type { Wan } from "./wan/wan.ts";

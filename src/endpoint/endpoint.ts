@@ -27,7 +27,7 @@ export interface Guarded<A, R, S> {
   readsOneRow?(args: A): boolean;
   /**
    * For a list whose rows join records of the store: the record that a row is about. A client agent then gets only the
-   * rows that have changed (rpc/row-versions.ts).
+   * rows that have changed (rpc/forward/row-versions.ts).
    */
   readonly recordOf?: (row: never) => object;
   /** The permissions that the token must have, all of them. See also `noToken` and `anyToken`. */

@@ -2,7 +2,7 @@
 // A call names an endpoint, not a path, so it is treated as a request to the route that the endpoint declares.
 import type { AgentConfig } from "../config/config-types.ts";
 import type { ActionChecks, CallArgs, GatewayRoute } from "../endpoint/gateway-checks.ts";
-import type { GatewayGuard } from "../rpc/gateway-incoming.ts";
+import type { GatewayGuard } from "../rpc/wire/gateway-incoming.ts";
 import type { AnyEndpoint, AnyRequest } from "../rpc/request.ts";
 import { bodyTooLarge, OperationalError } from "../types/error.ts";
 import { BLOCKED, isBlocked, mayWriteFrom, refuseBlocked, RESTRICTED } from "./access-guard.ts";

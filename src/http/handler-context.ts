@@ -19,7 +19,7 @@ import {
   wholeAnswer,
 } from "../rpc/answer.ts";
 import { failsIfGone, newRequest, type Origin, type RequestSource } from "../rpc/request.ts";
-import type { Route } from "../rpc/route.ts";
+import type { Route } from "../rpc/route/route.ts";
 import { bodyTooLarge, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";

@@ -2,7 +2,7 @@
 // as one JSON array, by encoding a few at a time and joining the arrays.
 import type { Timers } from "../host/timers.ts";
 import { PLACE_KIB, type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
-import { measuredWorth, rowsWorth, rowWorth } from "../rpc/answer-weight.ts";
+import { measuredWorth, rowsWorth, rowWorth } from "../rpc/reads/answer-weight.ts";
 import type { Rest } from "../rpc/answer.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { OperationalError } from "../types/error.ts";

@@ -2,7 +2,7 @@
 // are defined in `agent/actions`.
 import type { Guarded } from "../endpoint/endpoint.ts";
 import type { ActionChecks } from "../endpoint/gateway-checks.ts";
-import type { Peer, PeerClient } from "./peer-calls.ts";
+import type { Peer, PeerClient } from "./wire/peer-calls.ts";
 import type { RpcRequest } from "./request.ts";
 
 /** An action that runs on an agent of type `S`. */

@@ -4,7 +4,7 @@
 import type { Timer } from "../host/timers.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Role } from "../raft/types.ts";
-import { ChangeSignal } from "../rpc/change-signal.ts";
+import { ChangeSignal } from "../rpc/servers/change-signal.ts";
 import type { Command } from "../state/command.ts";
 import type { OperationalError } from "../types/error.ts";
 import { CLUSTER_ID_FORMAT, FLOOR_FORMAT } from "../version.ts";

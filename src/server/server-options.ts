@@ -5,7 +5,7 @@ import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
 import type { Gate } from "../rpc/acl-gate.ts";
-import type { Peer, PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../rpc/wire/peer-calls.ts";
 import type { KVRuleSetting } from "../types/records.ts";
 import type { Meter } from "../util/metric-instruments.ts";
 import type { RemoteSender } from "./federation/datacenter-link.ts";

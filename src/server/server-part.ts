@@ -1,5 +1,5 @@
 // What a server tells its parts. The leader's duties, reads and features all listen in this one way.
-import type { PeerDispatcher } from "../rpc/peer-calls.ts";
+import type { PeerDispatcher } from "../rpc/wire/peer-calls.ts";
 import type { Change } from "../state/change.ts";
 
 /** Parts are called in the order in which they were added. None may throw, or propose while an entry is applied. */

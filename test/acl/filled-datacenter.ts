@@ -1,8 +1,8 @@
 // A datacenter that denies by default and holds one of everything. Every protected record has "hush" in it.
 import assert from "node:assert/strict";
 import { decode, encode } from "../../src/codec/value.ts";
-import { FORWARD_PATH, type WireReply } from "../../src/rpc/forward-request.ts";
-import { decodeReply, encodeRequestHead } from "../../src/rpc/envelope.ts";
+import { FORWARD_PATH, type WireReply } from "../../src/rpc/forward/forward-request.ts";
+import { decodeReply, encodeRequestHead } from "../../src/rpc/wire/envelope.ts";
 import { READ_NOW } from "../../src/rpc/request.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { decode as decodeDns, queryPacket } from "../dns/ask.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { permissionDenied } from "../../src/acl/permission-denied.ts";
 import { toRead } from "../../src/acl/rights.ts";
-import { decodeReply, encodeError } from "../../src/rpc/envelope.ts";
+import { decodeReply, encodeError } from "../../src/rpc/wire/envelope.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
 test("a subcode reaches the caller, whatever the error's text", () => {

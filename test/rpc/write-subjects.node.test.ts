@@ -1,7 +1,7 @@
 // A forwarded write tells the transport what it is about, so that it overtakes no earlier write of its key.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FORWARD_PATH } from "../../src/rpc/forward-request.ts";
+import { FORWARD_PATH } from "../../src/rpc/forward/forward-request.ts";
 import { Cluster } from "../server/cluster.ts";
 
 test("a forwarded write names its key, a transaction names all, and a renewal or a read names none", async (t) => {

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { BodyBudget } from "../../runtimes/peer-body-budget.ts";
 import { CALL, type Frame, frameHead, PeerFrameReader } from "../../runtimes/peer-frames.ts";
 import { serveStream } from "../../runtimes/peer-stream-server.ts";
-import { FORWARD_PATH } from "../../src/rpc/forward-request.ts";
-import { MESSAGE_PATH } from "../../src/rpc/raft-message-sender.ts";
+import { FORWARD_PATH } from "../../src/rpc/forward/forward-request.ts";
+import { MESSAGE_PATH } from "../../src/rpc/wire/raft-message-sender.ts";
 import { concat, utf8 } from "../../src/util/bytes.ts";
 
 const pattern = (length: number, seed: number): Uint8Array => new Uint8Array(length).map((_, i) => (i % 251) + seed);

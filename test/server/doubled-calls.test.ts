@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FORWARD_PATH } from "../../src/rpc/forward-request.ts";
+import { FORWARD_PATH } from "../../src/rpc/forward/forward-request.ts";
 import { Cluster, type Node } from "./cluster.ts";
 
 test("a duplicated forwarded write is applied once, and does not undo a later write", async () => {

@@ -1,8 +1,8 @@
 // Decodes the messages between servers.
 import { decodeMessage } from "../../src/codec/raft-message.ts";
 import type { Message } from "../../src/raft/types.ts";
-import { decodeReply, decodeRequest } from "../../src/rpc/envelope.ts";
-import { MESSAGE_PATH } from "../../src/rpc/raft-message-sender.ts";
+import { decodeReply, decodeRequest } from "../../src/rpc/wire/envelope.ts";
+import { MESSAGE_PATH } from "../../src/rpc/wire/raft-message-sender.ts";
 import type { Said } from "./types.ts";
 
 const LENGTH_BYTES = 4;

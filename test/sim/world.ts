@@ -20,7 +20,7 @@ import { SimAgent, WAN_PORT } from "./sim-agent.ts";
 import { Streams } from "./streams.ts";
 import { Trace } from "./trace.ts";
 import type { Said, Sim, SimNode } from "./types.ts";
-import { MESSAGE_PATH } from "../../src/rpc/raft-message-sender.ts";
+import { MESSAGE_PATH } from "../../src/rpc/wire/raft-message-sender.ts";
 import { Weather } from "./weather.ts";
 import { raftMessages } from "./wire.ts";
 import { aclConfigOf } from "./acl-settings.ts";

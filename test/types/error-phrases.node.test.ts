@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { faultOf } from "../../src/features/setup/doctor/call-fault.ts";
-import { decodeReply, encodeError } from "../../src/rpc/envelope.ts";
+import { decodeReply, encodeError } from "../../src/rpc/wire/envelope.ts";
 import { means } from "../../src/types/error-phrases.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
@@ -68,7 +68,7 @@ const ALLOWED: Record<string, number> = {
   "src/features/stack/order.ts": 1,
   "src/features/stack/plan.ts": 1,
   "src/http/routes/prepared-query.ts": 1,
-  "src/rpc/gateway-outgoing.ts": 1,
+  "src/rpc/wire/gateway-outgoing.ts": 1,
   "src/state/before-format-4.ts": 5,
   "src/util/shown-path.ts": 1,
 };

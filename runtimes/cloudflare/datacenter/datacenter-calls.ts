@@ -2,7 +2,7 @@
 // the same Worker need no configuration to find each other, and their calls stay inside the Worker.
 import type { Peers } from "../../../src/platform.ts";
 import type { RunningAgent } from "../../../src/index.ts";
-import type { SAME_WORKER } from "../../../src/rpc/gateway-incoming.ts";
+import type { SAME_WORKER } from "../../../src/rpc/wire/gateway-incoming.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
 import type { ObjectNamespace } from "../object-state.ts";

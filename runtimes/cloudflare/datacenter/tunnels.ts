@@ -12,8 +12,8 @@ import {
 import type { Feature } from "../../../src/http/feature.ts";
 import type { Timer } from "../../../src/host/timers.ts";
 import type { CallTracker, Peers } from "../../../src/platform.ts";
-import type { KnownDatacenter } from "../../../src/rpc/datacenter-router.ts";
-import type { KnownServer } from "../../../src/rpc/datacenter-servers.ts";
+import type { KnownDatacenter } from "../../../src/rpc/route/datacenter-router.ts";
+import type { KnownServer } from "../../../src/rpc/servers/datacenter-servers.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { ObjectSocket, SqlStorage } from "../object-state.ts";
 import type { OutgoingCalls } from "../outgoing-calls.ts";

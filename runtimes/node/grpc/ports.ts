@@ -5,7 +5,7 @@ import type { Agent } from "../../../src/agent/agent.ts";
 import type { AgentConfig, ListenAddress } from "../../../src/config/config-types.ts";
 import { type GrpcPort, grpcSetting, grpcVerdict, isDefaultGrpcPort } from "../../../src/config/grpc-ports.ts";
 import type { GrpcCall, GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
-import { RefusalLog } from "../../../src/rpc/refusal-log.ts";
+import { RefusalLog } from "../../../src/rpc/seal/refusal-log.ts";
 import { joinHostPort } from "../../../src/util/ip-address.ts";
 import { ConnectionLimit } from "../sockets/connection-limits.ts";
 import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";

@@ -4,7 +4,7 @@
 import type { Socket } from "node:net";
 import type { CallTracker, Peers } from "../../../src/platform.ts";
 import { SingleCall } from "../../../src/rpc/link/single-call.ts";
-import { CERTIFICATE_REQUIRED } from "../../../src/rpc/tls-policy.ts";
+import { CERTIFICATE_REQUIRED } from "../../../src/rpc/seal/tls-policy.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { dialTimeout } from "../sockets/dial-error.ts";
 import { type Dial, dial } from "./dialler.ts";

@@ -1,7 +1,7 @@
 // Code shared by the server, gossip and gateway listeners: opening and closing, and refusing or answering a call.
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { CERTIFICATE_REQUIRED } from "../../../src/rpc/tls-policy.ts";
+import { CERTIFICATE_REQUIRED } from "../../../src/rpc/seal/tls-policy.ts";
 import { apiIsElsewhere, type PeerHandle } from "../../peer-call-limits.ts";
 import { httpServer } from "../http/server.ts";
 import { requirePace } from "./body-pace.ts";

@@ -3,7 +3,7 @@
 import type { Agent } from "../../../src/agent/agent.ts";
 import { isOnLoopback, LOOPBACK_ONLY } from "../../../src/agent/keys/loopback-only.ts";
 import type { Peers } from "../../../src/platform.ts";
-import { encodeError } from "../../../src/rpc/envelope.ts";
+import { encodeError } from "../../../src/rpc/wire/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { isLoopback } from "../../../src/util/ip-address.ts";
 import type { PeerHandle } from "../../peer-call-limits.ts";

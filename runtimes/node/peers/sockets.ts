@@ -2,7 +2,7 @@
 // the connection. `node:http` costs several times as much for the same bytes. The calling side works with every
 // runtime's server. The listening side takes over a connection before `node:http` sees it.
 import type { Socket } from "node:net";
-import { encodeError } from "../../../src/rpc/envelope.ts";
+import { encodeError } from "../../../src/rpc/wire/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { borrow, giveBack } from "../../../src/util/spare-buffers.ts";
 import { type LinkSink, PeerLink } from "../../peer-link.ts";

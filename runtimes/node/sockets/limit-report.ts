@@ -1,6 +1,6 @@
 // Counts and logs what the limits on connections do.
 import type { Agent } from "../../../src/agent/agent.ts";
-import { RefusalLog } from "../../../src/rpc/refusal-log.ts";
+import { RefusalLog } from "../../../src/rpc/seal/refusal-log.ts";
 
 /** Hears what the limits of a listener do. */
 export interface LimitReport {

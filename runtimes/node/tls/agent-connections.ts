@@ -9,7 +9,7 @@ import {
   type PeerCredential,
   serverName,
   serverRefusal,
-} from "../../../src/rpc/tls-policy.ts";
+} from "../../../src/rpc/seal/tls-policy.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { PEER_BODY_BYTES_MAX } from "../../peer-call-limits.ts";
 import { handshakeByProxy } from "../checks/http-proxy.ts";

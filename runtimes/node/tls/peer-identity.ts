@@ -1,7 +1,7 @@
 // Works out who is at the other end of a connection, from the certificate that it presented.
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import type { PeerCredential } from "../../../src/rpc/tls-policy.ts";
+import type { PeerCredential } from "../../../src/rpc/seal/tls-policy.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
 import type { TlsRole } from "./chain-rules.ts";
 import { chainFault, hasSigned, mayBeUnusual } from "./deno-chain.ts";

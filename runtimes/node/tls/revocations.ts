@@ -1,6 +1,6 @@
 // The certificates that a lock-out has revoked: those of a replaced CA, and client agents' earlier ones.
 import type { X509Certificate } from "node:crypto";
-import { GENERATION_URI } from "../../../src/rpc/tls-policy.ts";
+import { GENERATION_URI } from "../../../src/rpc/seal/tls-policy.ts";
 import { hasSigned } from "./deno-chain.ts";
 
 /** `AgentTrust`, parsed. */

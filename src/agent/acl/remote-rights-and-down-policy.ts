@@ -4,7 +4,7 @@
 import { aclNotFound, UNRESOLVED_ACCESSOR } from "../../acl/permission-denied.ts";
 import { ALLOW_ALL, defaultRules, DENY_ALL, type RuleSet } from "../../acl/rule-set.ts";
 import type { AclConfig } from "../../config/config-types.ts";
-import { isSilence } from "../../rpc/answer-cache-entry.ts";
+import { isSilence } from "../../rpc/reads/answer-cache-entry.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Cached, SecretCache } from "./secret-cache.ts";
 import { type ResolvedToken, type RightsClock, TOKEN_BYTES, TokenRights } from "./token-rights.ts";

@@ -1,7 +1,7 @@
 // Rights that a server resolves from its own store. When a token or one of its roles or policies changes, its cached
 // rights are invalidated in the same turn of the event loop.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
-import { ChangeSignal } from "../../rpc/change-signal.ts";
+import { ChangeSignal } from "../../rpc/servers/change-signal.ts";
 import type { Server } from "../../server/server.ts";
 import type { StoreRead } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";

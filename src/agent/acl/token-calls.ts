@@ -3,7 +3,7 @@ import { aclNotFound } from "../../acl/permission-denied.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
 import { newRequest, READ_NOW } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import type { TokenResolver } from "./resolver.ts";
 import type { ResolvedToken } from "./token-rights.ts";
 

@@ -12,7 +12,7 @@ import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { differingEntries } from "../../replicator/config-entries.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import { isNewer } from "../../state/primary.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, Primary } from "../../types/records.ts";

@@ -2,7 +2,7 @@
 import { noToken } from "../../endpoint/endpoint.ts";
 import { noLeader, notCaughtUp } from "../../rpc/errors.ts";
 import { askedBy, newRequest, READ_NOW } from "../../rpc/request.ts";
-import { unlessLost } from "../../rpc/retry-loop.ts";
+import { unlessLost } from "../../rpc/route/retry-loop.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import { type AgentAction, LOCAL_READ } from "./action.ts";

@@ -3,9 +3,9 @@
 import { type Need, toWrite } from "../../acl/rights.ts";
 import { catalogDeregister, catalogRegister } from "../../endpoint/catalog.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
-import { callAction } from "../../rpc/forward-request.ts";
+import { callAction } from "../../rpc/forward/forward-request.ts";
 import { malformedCall } from "../../rpc/errors.ts";
-import type { Peer } from "../../rpc/peer-calls.ts";
+import type { Peer } from "../../rpc/wire/peer-calls.ts";
 import { askedBy, newRequest, type Origin } from "../../rpc/request.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../state/commands/catalog.ts";
 import { fold } from "../../state/row-key.ts";

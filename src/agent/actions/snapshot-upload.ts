@@ -4,7 +4,7 @@ import { toWrite } from "../../acl/rights.ts";
 import { ownTurn } from "../../host/async-turns.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { BlobWriter } from "../../platform.ts";
-import { unknownEndpoint } from "../../rpc/forward-request.ts";
+import { unknownEndpoint } from "../../rpc/forward/forward-request.ts";
 import { malformedCall } from "../../rpc/errors.ts";
 import { type OpenSnapshotFile, openSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { checkRoomToConvert } from "../../server/snapshots/restore-memory.ts";

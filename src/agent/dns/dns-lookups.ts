@@ -15,7 +15,7 @@ import type { Timers } from "../../host/timers.ts";
 import type { Caller } from "../../rpc/admission/caller.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, type Origin } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import type { Meter } from "../../util/metric-instruments.ts";

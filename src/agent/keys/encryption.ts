@@ -1,18 +1,18 @@
-// Holds the agent's gossip keys (`encrypt`) and seals calls in both directions (rpc/seal.ts). As in Consul, the first
-// configured key is saved to the data directory, and the saved keyring takes precedence from then on.
+// Holds the agent's gossip keys (`encrypt`) and seals calls in both directions (rpc/seal/seal.ts). As in Consul, the
+// first configured key is saved to the data directory, and the saved keyring takes precedence from then on.
 // https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/enable
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Peers, Platform, TlsConnection } from "../../platform.ts";
-import { RefusalLog } from "../../rpc/refusal-log.ts";
-import { Seal } from "../../rpc/seal.ts";
-import { isSealed } from "../../rpc/sealed-form.ts";
+import { RefusalLog } from "../../rpc/seal/refusal-log.ts";
+import { Seal } from "../../rpc/seal/seal.ts";
+import { isSealed } from "../../rpc/seal/sealed-form.ts";
 import {
   type CallHandler,
   noKeyHere,
   SealedDispatcher,
   type SealedOptions,
   SealedPeers,
-} from "../../rpc/sealed-peers.ts";
+} from "../../rpc/seal/sealed-peers.ts";
 import { OperationalError } from "../../types/error.ts";
 import { assert } from "../../util/assert.ts";
 import { decodeBase64 } from "../../util/base64.ts";

@@ -6,7 +6,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { Timers } from "../../host/timers.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Random } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";

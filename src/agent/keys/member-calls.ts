@@ -1,8 +1,8 @@
 // Calls to any member of the LAN pool. A client agent has no server port, so the call travels inside a query on the
 // pool's path, like a keyring operation. The gossip key and `verify_gossip` protect it.
 import type { Peers } from "../../platform.ts";
-import { FORWARD_PATH } from "../../rpc/forward-request.ts";
-import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
+import { FORWARD_PATH } from "../../rpc/forward/forward-request.ts";
+import type { PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { openAnswer, openQuery, queryHead, sealAnswer } from "../pool/datacenter-label.ts";

@@ -4,7 +4,7 @@ import { catalogDeregister, catalogNodeServices, catalogRegister } from "../../e
 import { healthNode } from "../../endpoint/health.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import { askedBy, newRequest, onAbort, type Origin, READ_NOW } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import type { CatalogRegister } from "../../state/commands/catalog.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { AgentTokens } from "../agent-tokens.ts";

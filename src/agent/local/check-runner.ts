@@ -11,7 +11,7 @@ import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import { follow } from "../../rpc/follow-query.ts";
+import { follow } from "../../rpc/reads/follow-query.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus, HealthCheck } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";

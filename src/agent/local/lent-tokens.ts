@@ -6,7 +6,7 @@ import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import { errorMeans } from "../../types/error-phrases.ts";
 import type { AgentTokens } from "../agent-tokens.ts";
 import type { Logger } from "../telemetry/logger.ts";

@@ -6,7 +6,7 @@ import type { ParsedCheck, ServiceDefinition } from "../../config/definitions/se
 import type { Timers } from "../../host/timers.ts";
 import type { TableStorage } from "../../platform.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import type { Random } from "../../util/random.ts";

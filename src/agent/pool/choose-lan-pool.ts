@@ -3,7 +3,7 @@
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { Peers, Platform } from "../../platform.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
 import type { PoolNode } from "../../server/leader/member-to-catalog.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate } from "../../types/records.ts";

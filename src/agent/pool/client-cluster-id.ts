@@ -4,8 +4,8 @@
 // src/agent/DESIGN.md has the reasons.
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
-import { askCluster, type Successor } from "../../rpc/which-cluster.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
+import { askCluster, type Successor } from "../../rpc/servers/which-cluster.ts";
 import { CLUSTER_WAIT_MS } from "../../types/cluster-pin.ts";
 import { strayWarning } from "../../types/stray-server.ts";
 import { backoffMs } from "../../util/backoff.ts";

@@ -7,7 +7,7 @@ import { catalogNode } from "../../endpoint/catalog.ts";
 import { coordinateNode, coordinateUpdate } from "../../endpoint/coordinate.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate } from "../../types/records.ts";
 import { backoffMs } from "../../util/backoff.ts";

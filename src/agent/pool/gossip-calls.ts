@@ -5,7 +5,7 @@ import type { FailureReason, GossipEffect, GossipInput, JoinFailure, PoolState }
 import type { CallTracker, Peers, Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
-import { decodeReply } from "../../rpc/envelope.ts";
+import { decodeReply } from "../../rpc/wire/envelope.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import type { PoolInstruments } from "./gossip-metrics.ts";
 import { openAnswer, type PoolScope, requestHead } from "./datacenter-label.ts";

@@ -19,7 +19,7 @@ import type {
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
-import { RefusalLog } from "../../rpc/refusal-log.ts";
+import { RefusalLog } from "../../rpc/seal/refusal-log.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { Meter } from "../../util/metric-instruments.ts";

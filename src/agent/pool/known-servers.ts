@@ -1,6 +1,6 @@
 // Finds the servers among a pool's members.
 import type { MemberView } from "../../gossip/types.ts";
-import type { Peer } from "../../rpc/peer-calls.ts";
+import type { Peer } from "../../rpc/wire/peer-calls.ts";
 import { isReadReplica, serverTags } from "./member-tags.ts";
 
 /** Returns the live servers of a datacenter. */

@@ -1,8 +1,8 @@
 // Recognises agents from before 0.8.0, which this version refuses.
 import type { Tags } from "../../gossip/types.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
-import { PING_PATH, versionIn } from "../../rpc/ping.ts";
-import { CLUSTER_PATH } from "../../rpc/which-cluster.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
+import { PING_PATH, versionIn } from "../../rpc/servers/ping.ts";
+import { CLUSTER_PATH } from "../../rpc/servers/which-cluster.ts";
 import type { OperationalError } from "../../types/error.ts";
 
 const TIMEOUT_MS = 5000;

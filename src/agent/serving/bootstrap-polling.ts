@@ -9,7 +9,7 @@ import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
-import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import type { PoolMember } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";

@@ -6,7 +6,7 @@ import { withoutSecrets } from "../../endpoint/prepared-query-permissions.ts";
 import { queryExecute, queryExplain } from "../../endpoint/prepared-query.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
 import { askedBy, newRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import type { StateStore } from "../../state/store.ts";
 
 /** Runs a query in other datacenters. It never rejects: an unreachable datacenter counts as one without instances. */

@@ -1,7 +1,7 @@
 // Servers that the pool no longer lists as such: they left and were pruned, or they have returned as client agents.
 // Autopilot must still see that they have left, or they keep their votes.
 import type { MemberEventKind, MemberView } from "../../gossip/types.ts";
-import type { Peer } from "../../rpc/peer-calls.ts";
+import type { Peer } from "../../rpc/wire/peer-calls.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { isServer } from "../pool/member-tags.ts";
 

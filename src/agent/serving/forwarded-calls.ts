@@ -1,11 +1,11 @@
 // A server's answers to the requests that other agents forward, on its own port and behind its gateway.
-import { OpenAnswers } from "../../rpc/forward-in-pages.ts";
-import type { CallServer } from "../../rpc/received-call.ts";
-import { serveCalls } from "../../rpc/serve-forwarded.ts";
+import { OpenAnswers } from "../../rpc/forward/forward-in-pages.ts";
+import type { CallServer } from "../../rpc/forward/received-call.ts";
+import { serveCalls } from "../../rpc/forward/serve-forwarded.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
-import type { Peer } from "../../rpc/peer-calls.ts";
+import type { Peer } from "../../rpc/wire/peer-calls.ts";
 import type { AnyRequest } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import type { Server } from "../../server/server.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import { keyringInLanPool } from "../keys/keyring-calls.ts";

@@ -1,7 +1,7 @@
 // Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its format version and its witness.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Configuration } from "../../raft/types.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";

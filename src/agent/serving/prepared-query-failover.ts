@@ -7,9 +7,9 @@ import { failoverOrder, hasFailover, queryExecuteElsewhere } from "../../endpoin
 import type { ExecuteArgs, QueryExecution } from "../../endpoint/prepared-query.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { type Answer, unshared } from "../../rpc/answer.ts";
-import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
+import type { DatacenterRouter } from "../../rpc/route/datacenter-router.ts";
 import { newRequest, type QueryRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import type { InstanceHealth } from "../../state/reads/results.ts";
 import { andThen } from "../../util/and-then.ts";
 import type { Logger } from "../telemetry/logger.ts";

@@ -1,8 +1,8 @@
 // When a read replica takes a request from another agent. It is never the only choice, so it sends the caller to
-// another server instead of holding the request. `rpc/read-replica-list.ts` is the other end.
-import { RECEIVED_HOLD_MS } from "../../rpc/before-catch-up.ts";
+// another server instead of holding the request. `rpc/servers/read-replica-list.ts` is the other end.
+import { RECEIVED_HOLD_MS } from "../../rpc/route/before-catch-up.ts";
 import { notCaughtUp } from "../../rpc/errors.ts";
-import type { CallServer } from "../../rpc/received-call.ts";
+import type { CallServer } from "../../rpc/forward/received-call.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 

@@ -2,9 +2,9 @@
 // is only a copy. A log from before that has nothing but the file. src/agent/DESIGN.md has the rules.
 import { findServer } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
-import { NO_LOG } from "../../rpc/raft-cluster.ts";
-import type { Peer } from "../../rpc/peer-calls.ts";
-import { type ClusterIdentity, FENCED_PREFIX } from "../../rpc/which-cluster.ts";
+import { NO_LOG } from "../../rpc/wire/raft-cluster.ts";
+import type { Peer } from "../../rpc/wire/peer-calls.ts";
+import { type ClusterIdentity, FENCED_PREFIX } from "../../rpc/servers/which-cluster.ts";
 import type { Server } from "../../server/server.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";

@@ -3,8 +3,8 @@
 // asks that leader itself, because anybody in the pool can make the claim. Neither silence nor a restart ends that.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer } from "../../host/timers.ts";
-import type { PeerClient } from "../../rpc/peer-calls.ts";
-import { type ClusterIdentity, askCluster } from "../../rpc/which-cluster.ts";
+import type { PeerClient } from "../../rpc/wire/peer-calls.ts";
+import { type ClusterIdentity, askCluster } from "../../rpc/servers/which-cluster.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { Server } from "../../server/server.ts";

@@ -2,14 +2,14 @@
 // pool, and the log says which of the two is to give up its data.
 import { decode, encode } from "../../codec/value.ts";
 import { wrongServer } from "../../rpc/errors.ts";
-import type { Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import {
   type ClusterIdentity,
   askCluster,
   CLUSTER_PATH,
   isClusterIdentity,
   isStrayFrom,
-} from "../../rpc/which-cluster.ts";
+} from "../../rpc/servers/which-cluster.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { OperationalError } from "../../types/error.ts";
 import { claimedWarning, KEPT_WARNING, strayWarning } from "../../types/stray-server.ts";

@@ -3,7 +3,7 @@
 // witness that lost its storage has a new id at the same address, so the old id is removed first.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import type { PeerClient } from "../../rpc/peer-calls.ts";
+import type { PeerClient } from "../../rpc/wire/peer-calls.ts";
 import type { Server } from "../../server/server.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -3,7 +3,7 @@
 import type { AgentConfig, RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
-import { GatewayPeers } from "../../rpc/gateway-outgoing.ts";
+import { GatewayPeers } from "../../rpc/wire/gateway-outgoing.ts";
 
 /** Dependencies of `gatewayPeers`. */
 export interface GatewayTokensOptions {

@@ -4,9 +4,9 @@
 // A datacenter from before 0.8.0 gets no requests either.
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { BILLED, PING_PATH } from "../../rpc/ping.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
-import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
+import { BILLED, PING_PATH } from "../../rpc/servers/ping.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
+import type { KnownDatacenter } from "../../rpc/route/datacenter-router.ts";
 import { OperationalError } from "../../types/error.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import type { Random } from "../../util/random.ts";

@@ -3,8 +3,8 @@
 // says that it has waited already.
 import type { Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
-import { ChangeSignal } from "../../rpc/change-signal.ts";
-import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
+import { ChangeSignal } from "../../rpc/servers/change-signal.ts";
+import type { KnownDatacenter } from "../../rpc/route/datacenter-router.ts";
 
 /** Servers try to connect at least every five seconds. */
 const WAIT_MS = 6000;

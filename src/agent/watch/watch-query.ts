@@ -12,7 +12,7 @@ import { kvGet, kvList } from "../../endpoint/kv.ts";
 import { unlessAborted } from "../../host/unless-aborted.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, onAbort, type Origin, READ_NOW, READ_STALE } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry } from "../../types/records.ts";

@@ -3,7 +3,7 @@
 import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { FeaturePart } from "../../http/feature.ts";
-import { PING_PATH } from "../../rpc/ping.ts";
+import { PING_PATH } from "../../rpc/servers/ping.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hasLostAddress } from "../setup/own-address.ts";
 

@@ -4,10 +4,10 @@ import type { Agent } from "../../agent/agent.ts";
 import { serversOf } from "../../agent/pool/known-servers.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { AgentTls } from "../../platform.ts";
-import { follow } from "../../rpc/follow-query.ts";
-import type { PeerClient } from "../../rpc/peer-calls.ts";
+import { follow } from "../../rpc/reads/follow-query.ts";
+import type { PeerClient } from "../../rpc/wire/peer-calls.ts";
 import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
-import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { ENROLL_PATH } from "../../rpc/seal/tls-policy.ts";
 import { caSign, readRoots } from "./actions.ts";
 import { certificateTime } from "./endpoints.ts";
 import {

@@ -3,7 +3,7 @@
 // directory and handed from server to server.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Agent } from "../../agent/agent.ts";
-import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import type { CaRecord, WrappedKey } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import { decodeBase64 } from "../../util/base64.ts";

@@ -1,7 +1,7 @@
 // The feature on a server. A client agent never loads this.
 import type { Agent } from "../../agent/agent.ts";
 import type { Part } from "../../agent/agent-part.ts";
-import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { ENROLL_PATH } from "../../rpc/seal/tls-policy.ts";
 import { introductionIn } from "./enrolment-call.ts";
 import { EnrolmentServer } from "./enrolment-server.ts";
 import { serverParts } from "./parts.ts";

@@ -1,7 +1,7 @@
 // Connects a server to its journal, to the reads of it, and to the transfer of its files. A client agent never loads
 // this.
 import type { Agent } from "../../agent/agent.ts";
-import type { Peer } from "../../rpc/peer-calls.ts";
+import type { Peer } from "../../rpc/wire/peer-calls.ts";
 import type { JournalHost } from "./journal/host.ts";
 import { Journal } from "./journal/journal.ts";
 import { PastReads } from "./journal/past-reads.ts";

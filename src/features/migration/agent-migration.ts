@@ -2,7 +2,7 @@
 import type { Agent } from "../../agent/agent.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import type { CommandRequest, Origin, QueryRequest } from "../../rpc/request.ts";
-import type { Detour } from "../../rpc/route.ts";
+import type { Detour } from "../../rpc/route/route.ts";
 import { MIGRATION_TOPIC } from "../../state/tables/migration.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../../types/migration.ts";

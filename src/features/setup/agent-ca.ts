@@ -1,7 +1,7 @@
 // The agent CA. Every server holds its key, so it needs no quorum. It is separate from the service CA.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AgentConfig } from "../../config/config-types.ts";
-import { GENERATION_URI, serverName } from "../../rpc/tls-policy.ts";
+import { GENERATION_URI, serverName } from "../../rpc/seal/tls-policy.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import { type Authority, loadPki, type Terms } from "../ca/pki/index.ts";
 import type { HeldCertificate } from "./init-files.ts";

@@ -5,7 +5,7 @@ import { authorize } from "../../agent/actions/action.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { serverTags } from "../../agent/pool/member-tags.ts";
 import { decode, encode } from "../../codec/value.ts";
-import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
+import { encodeAnswer, encodeError } from "../../rpc/wire/envelope.ts";
 import { malformedCall } from "../../rpc/errors.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import { OperationalError, refused } from "../../types/error.ts";

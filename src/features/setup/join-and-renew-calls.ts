@@ -2,9 +2,9 @@
 // sealed, because a new machine has no gossip key. So the caller must have verified the server by TLS.
 import { decode, encode } from "../../codec/value.ts";
 import type { Peers } from "../../platform.ts";
-import { decodeReply } from "../../rpc/envelope.ts";
+import { decodeReply } from "../../rpc/wire/envelope.ts";
 import { malformedCall } from "../../rpc/errors.ts";
-import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { ENROLL_PATH } from "../../rpc/seal/tls-policy.ts";
 import { invalid } from "../../types/error.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { loadPki, type CertificateSubject } from "../ca/pki/index.ts";

@@ -1,7 +1,7 @@
 // An alias check follows a URL of the datacenter, if its agent has no service with that ID.
 import type { Agent } from "../../agent/agent.ts";
 import type { FollowElsewhere } from "../../agent/local/check-runner.ts";
-import { follow } from "../../rpc/follow-query.ts";
+import { follow } from "../../rpc/reads/follow-query.ts";
 import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { urlLookup } from "./endpoints.ts";

@@ -14,7 +14,7 @@ import {
 } from "../../config/definitions/service-definition.ts";
 import type { Context } from "../../http/handler-context.ts";
 import { emptyReply, headerValue, type Reply } from "../../http/reply.ts";
-import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
+import { isUnknownEndpoint } from "../../rpc/forward/forward-request.ts";
 import { newRequest } from "../../rpc/request.ts";
 import { isAnothers, type UrlRegistration } from "../../state/commands/url.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -9,7 +9,7 @@ import {
   snapshotSave,
 } from "../../agent/actions/snapshots.ts";
 import { ownTurn } from "../../host/async-turns.ts";
-import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
+import { isUnknownEndpoint } from "../../rpc/forward/forward-request.ts";
 import { PART_BYTES_MIN } from "../../rpc/link/part-size.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
 import { checkRoomToConvert } from "../../server/snapshots/restore-memory.ts";

@@ -1,7 +1,7 @@
 // Bounds the memory of compact streams: how many watches an agent holds, and how much one stream holds for its reader.
 import { ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
 import { type Answer, asReplaced } from "../../rpc/answer.ts";
-import { answerWeight, BYTES_AN_ANSWER, copyBytes } from "../../rpc/answer-weight.ts";
+import { answerWeight, BYTES_AN_ANSWER, copyBytes } from "../../rpc/reads/answer-weight.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { listIn } from "../../util/list-in-answer.ts";

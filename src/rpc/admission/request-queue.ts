@@ -1,6 +1,6 @@
 // Holds the requests of one kind that are over their concurrency limit. Here they cost little, and can be dropped.
 import type { Timer, Timers } from "../../host/timers.ts";
-import { isSilence } from "../answer-cache-entry.ts";
+import { isSilence } from "../reads/answer-cache-entry.ts";
 import { abandoned, type Caller, OVERLOAD_MS, type ShedReason } from "./caller.ts";
 import { ConcurrencyLimit, type Started } from "./concurrency-limit.ts";
 import { WaitQueue } from "./wait-queue.ts";

@@ -3,7 +3,7 @@ import { ACL_FORMAT } from "../../acl/rights.ts";
 import { aclsDisabled, type AclView } from "../../endpoint/acl/server-view.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
 import type { Answer } from "../../rpc/answer.ts";
-import type { LocalServer } from "../../rpc/route-dependencies.ts";
+import type { LocalServer } from "../../rpc/route/route-dependencies.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
 import type { CommandRequest, QueryRequest } from "../../rpc/request.ts";
 import type { Author, Command, CommandResult } from "../../state/command.ts";

@@ -4,7 +4,7 @@
 // spread it if the leader's store is the corrupt one.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import type { PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { PeerClient, PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 

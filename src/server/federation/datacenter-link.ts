@@ -10,7 +10,7 @@ import { type RemoteQuery, QUESTION_WAIT_MS, type QuestionAnswer } from "../../r
 import { Replicator, type ReplicatorEffect, type ReplicatorInput } from "../../replicator/replicator.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, type Origin } from "../../rpc/request.ts";
-import type { Route } from "../../rpc/route.ts";
+import type { Route } from "../../rpc/route/route.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { fullCodeOf, OperationalError } from "../../types/error.ts";

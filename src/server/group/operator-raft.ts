@@ -3,7 +3,7 @@ import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange, GroupServer as RaftServer } from "../../raft/types.ts";
 import { isVoter, isWitness } from "../../raft/configuration.ts";
 import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
-import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import type { StateStore } from "../../state/store.ts";
 import { LOST_ENTRIES } from "../../types/health-reasons.ts";
 import type { ServerPart } from "../server-part.ts";

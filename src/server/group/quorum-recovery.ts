@@ -7,7 +7,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { ConfigurationChange, GroupServer } from "../../raft/types.ts";
-import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { utf8 } from "../../util/bytes.ts";

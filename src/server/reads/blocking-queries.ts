@@ -5,7 +5,7 @@
 import type { Timer, Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
 import { type Job, WorkQueue } from "../../host/work-queue.ts";
-import { answerWeight, weightOfRows } from "../../rpc/answer-weight.ts";
+import { answerWeight, weightOfRows } from "../../rpc/reads/answer-weight.ts";
 import { type Answer, asReplaced, decidingIndex, type SharedRead, unshared } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import type { Gate, QueryRunner } from "../../rpc/acl-gate.ts";

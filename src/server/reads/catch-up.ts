@@ -2,7 +2,7 @@
 // store answers nobody until it holds every write that was acknowledged before the start. A read index from the leader
 // says how far that is.
 import type { Timer, Timers } from "../../host/timers.ts";
-import { ChangeSignal } from "../../rpc/change-signal.ts";
+import { ChangeSignal } from "../../rpc/servers/change-signal.ts";
 
 /** The pause before the leader is asked again. */
 const ASK_AGAIN_MS = 100;

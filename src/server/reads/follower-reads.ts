@@ -7,9 +7,9 @@
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { type Answer, type Consistency, currentAnswer, decidingIndex } from "../../rpc/answer.ts";
-import { callQuery } from "../../rpc/forward-request.ts";
+import { callQuery } from "../../rpc/forward/forward-request.ts";
 import { noLeader } from "../../rpc/errors.ts";
-import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Blocking, confirmAfterWait } from "./blocking-queries.ts";

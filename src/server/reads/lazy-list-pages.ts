@@ -2,7 +2,7 @@
 import type { LazyList } from "../../endpoint/lazy-list.ts";
 import type { Shown } from "../../endpoint/wide-reads.ts";
 import type { WorkOwner, TurnScheduler } from "../../host/long-work-turns.ts";
-import { rowWorth } from "../../rpc/answer-weight.ts";
+import { rowWorth } from "../../rpc/reads/answer-weight.ts";
 import type { Rest } from "../../rpc/answer.ts";
 import { OperationalError } from "../../types/error.ts";
 import { withList } from "../../util/list-in-answer.ts";

@@ -6,7 +6,7 @@ import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Shown } from "../../endpoint/wide-reads.ts";
 import type { TurnScheduler } from "../../host/long-work-turns.ts";
 import type { Viewed } from "../../rpc/acl-gate.ts";
-import { answerWeight, BYTES_AN_ANSWER, measuredWeight, weightOfRows } from "../../rpc/answer-weight.ts";
+import { answerWeight, BYTES_AN_ANSWER, measuredWeight, weightOfRows } from "../../rpc/reads/answer-weight.ts";
 import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import type { StoreRead } from "../../state/reads/results.ts";

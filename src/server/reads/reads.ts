@@ -7,7 +7,7 @@ import type { Platform } from "../../platform.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
-import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
 import { afterHold, type QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";

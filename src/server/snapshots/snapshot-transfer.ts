@@ -7,7 +7,7 @@ import type { Timers } from "../../host/timers.ts";
 import type { BlobWriter, Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import type { CallTerms } from "../../rpc/link/liveness.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Parts, partsOf } from "../../util/chunks.ts";
 import { crc32c } from "../../util/crc32c.ts";

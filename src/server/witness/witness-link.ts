@@ -3,7 +3,7 @@
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Message } from "../../raft/types.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
 import { WitnessPolls, type WitnessPollsOptions } from "./witness-polls.ts";
 

@@ -4,8 +4,8 @@
 import { decodeBatch, encodeBatch, encodeMessage } from "../../codec/raft-message.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { AppendEntries, AppendResponse, Message } from "../../raft/types.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
-import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
+import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
+import { MESSAGE_PATH } from "../../rpc/wire/raft-message-sender.ts";
 
 /** Dependencies of `WitnessPolls`. */
 export interface WitnessPollsOptions {

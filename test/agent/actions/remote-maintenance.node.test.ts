@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { memberMaintenance } from "../../../src/agent/actions/remote-maintenance.ts";
 import { createAgent } from "../../../src/index.ts";
-import { callAction } from "../../../src/rpc/forward-request.ts";
+import { callAction } from "../../../src/rpc/forward/forward-request.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
 import { testConfig } from "../../support/agent.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cipher } from "../../../runtimes/node/cipher.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
-import { isSealed } from "../../../src/rpc/sealed-form.ts";
+import { isSealed } from "../../../src/rpc/seal/sealed-form.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../../support/agent.ts";
 

@@ -6,7 +6,7 @@ import { autoConfigSource } from "../../../src/features/ca/auto-config.ts";
 import { configuredServers } from "../../../src/features/ca/enrolment-call.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import type { ReportEvent } from "../../../src/platform.ts";
-import { encodeAnswer } from "../../../src/rpc/envelope.ts";
+import { encodeAnswer } from "../../../src/rpc/wire/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { startTestAgent, testConfig } from "../../support/agent.ts";
 

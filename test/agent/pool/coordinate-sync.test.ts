@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CoordinateSync } from "../../../src/agent/pool/coordinate-sync.ts";
-import type { Route } from "../../../src/rpc/route.ts";
+import type { Route } from "../../../src/rpc/route/route.ts";
 import { Random } from "../../../src/util/random.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
 import { recordingLogger, VirtualTime } from "../local/local-fixture.ts";

@@ -1,7 +1,7 @@
 // What agents from before 0.8.0 say about themselves.
-import { encodeAnswer, encodeError } from "../../../src/rpc/envelope.ts";
+import { encodeAnswer, encodeError } from "../../../src/rpc/wire/envelope.ts";
 import { wrongServer } from "../../../src/rpc/errors.ts";
-import { HAS_LEADER, PING_PATH } from "../../../src/rpc/ping.ts";
+import { HAS_LEADER, PING_PATH } from "../../../src/rpc/servers/ping.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { TestMember } from "./pool-network.ts";
 

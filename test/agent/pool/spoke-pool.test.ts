@@ -6,7 +6,7 @@ import { encodeMessage } from "../../../src/agent/pool/spoke-messages.ts";
 import { SpokePool } from "../../../src/agent/pool/spoke-pool.ts";
 import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import type { SocketListener } from "../../../src/platform.ts";
-import type { PeerClient } from "../../../src/rpc/peer-calls.ts";
+import type { PeerClient } from "../../../src/rpc/wire/peer-calls.ts";
 import { testConfig } from "../../support/agent.ts";
 import { VirtualTime } from "../local/local-fixture.ts";
 

@@ -6,7 +6,7 @@ import { encode } from "../../../src/codec/value.ts";
 import { rebuildNotice, SUCCESSOR_PATH } from "../../../src/features/setup/rebuild/notice.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
-import { callAction, FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
+import { callAction, FORWARD_PATH } from "../../../src/rpc/forward/forward-request.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { examine, found, type } from "../../features/setup/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";

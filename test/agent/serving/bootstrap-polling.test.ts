@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BootstrapDirectory, type BootstrapDirectoryOptions } from "../../../src/agent/serving/bootstrap-polling.ts";
-import type { Peer } from "../../../src/rpc/peer-calls.ts";
+import type { Peer } from "../../../src/rpc/wire/peer-calls.ts";
 import { VirtualTime } from "../local/local-fixture.ts";
 
 test("a server that appears just as bootstrap polling ends is still polled", async () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { CLUSTER_ID_BLOB } from "../../../src/agent/pool/cluster-id.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
-import { CLUSTER_PATH } from "../../../src/rpc/which-cluster.ts";
+import { CLUSTER_PATH } from "../../../src/rpc/servers/which-cluster.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 
 const HELLO_PATH = "/rpc/1/hello";

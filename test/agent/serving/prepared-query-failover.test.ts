@@ -5,9 +5,9 @@ import { executeQuery, failoverOf } from "../../../src/agent/serving/prepared-qu
 import type { FailoverResult } from "../../../src/endpoint/failover-messages.ts";
 import { queryExecute, type QueryExecution } from "../../../src/endpoint/prepared-query.ts";
 import type { Answer, QueryOptions } from "../../../src/rpc/answer.ts";
-import type { DatacenterRouter } from "../../../src/rpc/datacenter-router.ts";
+import type { DatacenterRouter } from "../../../src/rpc/route/datacenter-router.ts";
 import { askedBy, newRequest, type Origin } from "../../../src/rpc/request.ts";
-import type { Route } from "../../../src/rpc/route.ts";
+import type { Route } from "../../../src/rpc/route/route.ts";
 import type { InstanceHealth } from "../../../src/state/reads/results.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { PreparedQuery } from "../../../src/types/records.ts";

@@ -8,8 +8,8 @@ import { SECRET_PATH } from "../../../src/features/ca/key-encryption-secrets.ts"
 import { newSigningRequest } from "../../../src/features/ca/signing-request.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import type { AgentTls, Peers } from "../../../src/platform.ts";
-import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
-import { callerRefusal, serverRefusal } from "../../../src/rpc/tls-policy.ts";
+import { FORWARD_PATH } from "../../../src/rpc/forward/forward-request.ts";
+import { callerRefusal, serverRefusal } from "../../../src/rpc/seal/tls-policy.ts";
 import { type TestAgent, testConfig } from "../../support/agent.ts";
 import { eventually } from "../../support/eventually.ts";
 import { authorizing, introToken } from "./intro-token.ts";

@@ -1,7 +1,7 @@
 // `doctor` with a server that is dead, late or cut off.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PING_PATH } from "../../../src/rpc/ping.ts";
+import { PING_PATH } from "../../../src/rpc/servers/ping.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { examine, found, three, type } from "./doctor-support.ts";
 

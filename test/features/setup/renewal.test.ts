@@ -7,7 +7,7 @@ import { loadPki } from "../../../src/features/ca/pki/index.ts";
 import { FILES } from "../../../src/features/setup/init-files.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import type { AgentTls, Peers } from "../../../src/platform.ts";
-import { ENROLL_PATH } from "../../../src/rpc/tls-policy.ts";
+import { ENROLL_PATH } from "../../../src/rpc/seal/tls-policy.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
 import {

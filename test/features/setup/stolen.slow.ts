@@ -1,6 +1,6 @@
 // A stolen client agent and a stolen server, with real processes. As root, each has a network namespace of its own.
 // STOLEN_SECONDS says how long each thief keeps trying.
-import { PING_PATH } from "../../../src/rpc/ping.ts";
+import { PING_PATH } from "../../../src/rpc/servers/ping.ts";
 import { freePorts } from "../../support/ports.ts";
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,7 +1,7 @@
 // Whole agents under more requests than they can answer.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
+import { FORWARD_PATH } from "../../../src/rpc/forward/forward-request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { examine, found } from "../../features/setup/doctor-support.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";

@@ -1,8 +1,8 @@
 // A client agent whose server has little CPU time, on the virtual clock.
 import type { TestContext } from "node:test";
 import { decode } from "../../../src/codec/value.ts";
-import { decodeRequest } from "../../../src/rpc/envelope.ts";
-import { CLIENT_BATCH, FORWARD_PATH, type WireRequest } from "../../../src/rpc/forward-request.ts";
+import { decodeRequest } from "../../../src/rpc/wire/envelope.ts";
+import { CLIENT_BATCH, FORWARD_PATH, type WireRequest } from "../../../src/rpc/forward/forward-request.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { readReply, type TestBody, TestRequest } from "../../support/agent.ts";
 

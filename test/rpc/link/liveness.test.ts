@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Timers } from "../../../src/host/timers.ts";
 import { Link } from "../../../src/rpc/link/link.ts";
 import { type CallTerms, TrackedCall } from "../../../src/rpc/link/liveness.ts";
-import { ping } from "../../../src/rpc/ping.ts";
+import { ping } from "../../../src/rpc/servers/ping.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { VirtualClock } from "../../host/virtual-clock.ts";
 

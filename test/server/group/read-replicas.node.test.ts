@@ -1,4 +1,4 @@
-// Read replicas as members of the group. test/rpc/read-replica-list.node.test.ts has the client agents' side.
+// Read replicas as members of the group. test/rpc/servers/read-replica-list.node.test.ts has the client agents' side.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../../src/util/bytes.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "../../../src/codec/value.ts";
-import { encodeRequestHead } from "../../../src/rpc/envelope.ts";
+import { encodeRequestHead } from "../../../src/rpc/wire/envelope.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { startTestAgent } from "../../support/agent.ts";
 

@@ -1,8 +1,8 @@
 // A large snapshot goes to the leader in parts, while it is still being uploaded.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { FORWARD_PATH, unknownEndpoint } from "../../../src/rpc/forward-request.ts";
-import { encodeError } from "../../../src/rpc/envelope.ts";
+import { FORWARD_PATH, unknownEndpoint } from "../../../src/rpc/forward/forward-request.ts";
+import { encodeError } from "../../../src/rpc/wire/envelope.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { noise } from "../../support/noise.ts";
 import { Cluster, type Node } from "../cluster.ts";

@@ -8,11 +8,11 @@ import { Timers } from "../../../src/host/timers.ts";
 import { encodeConfiguration } from "../../../src/raft/configuration.ts";
 import { LEASE_SHARE } from "../../../src/raft/options.ts";
 import type { AppendEntries, Entry, Message } from "../../../src/raft/types.ts";
-import { MESSAGE_PATH } from "../../../src/rpc/raft-message-sender.ts";
-import { PeerClient } from "../../../src/rpc/peer-calls.ts";
-import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
+import { MESSAGE_PATH } from "../../../src/rpc/wire/raft-message-sender.ts";
+import { PeerClient } from "../../../src/rpc/wire/peer-calls.ts";
+import { RequestIds } from "../../../src/rpc/forward/deduplicate-commands.ts";
 import { WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
-import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
+import { decodeReply, encodeRequestHead } from "../../../src/rpc/wire/envelope.ts";
 import { Witness } from "../../../src/server/witness/witness.ts";
 
 interface Place {

@@ -10,7 +10,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "write-repeated-elsewhere",
     "a write for another datacenter whose answer was lost is sent to another server there",
     edit(
-      "rpc/datacenter-router.ts",
+      "rpc/route/datacenter-router.ts",
       'if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);',
       "",
     ),
@@ -19,7 +19,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "lost-write-denied",
     "of a write whose answer was lost between datacenters it is said that nothing was done",
     edit(
-      "rpc/datacenter-router.ts",
+      "rpc/route/datacenter-router.ts",
       'if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);',
       'if (code !== "unreachable" && isWrite) throw this.#unreachable(datacenter, new OperationalError("unreachable", message));',
     ),
@@ -27,32 +27,32 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "demoted-for-ever",
     "a server of another datacenter that once gave no answer is never asked again, as long as the WAN pool does not give it up",
-    edit("rpc/datacenter-servers.ts", "const DEMOTED_MS = 30_000;", "const DEMOTED_MS = 1e9;"),
-    edit("rpc/datacenter-servers.ts", "const RETRY_MS = 2000;", "const RETRY_MS = 1e9;"),
+    edit("rpc/servers/datacenter-servers.ts", "const DEMOTED_MS = 30_000;", "const DEMOTED_MS = 1e9;"),
+    edit("rpc/servers/datacenter-servers.ts", "const RETRY_MS = 2000;", "const RETRY_MS = 1e9;"),
   ),
   bug(
     "given-up-by-hearsay",
     "what the WAN pool says late of a server breaks the calls that it is answering (found by the first runs)",
     edit(
-      "rpc/datacenter-servers.ts",
+      "rpc/servers/datacenter-servers.ts",
       "else if (!server.isAlive && wasAlive && entry.silentSinceMs === null) void this.#ping(entry);",
       'else if (!server.isAlive && wasAlive) this.#silent(entry, "the WAN pool holds it for failed");',
     ),
     // A write otherwise survives, because its server answers one more ping.
-    edit("rpc/datacenter-router.ts", "servers.answers(peer)", "Promise.resolve(false)"),
+    edit("rpc/route/datacenter-router.ts", "servers.answers(peer)", "Promise.resolve(false)"),
   ),
   bug(
     "one-link-for-all",
     "when one datacenter cannot be reached, requests for all others are refused for a while",
     edit(
-      "rpc/datacenter-router.ts",
+      "rpc/route/datacenter-router.ts",
       "    let asked: Asked | null = null;",
       `    const breaker = this as { openUntil?: number };
     if (now() < (breaker.openUntil ?? 0)) throw this.#unreachable(datacenter, new OperationalError("unreachable", "circuit open"));
     let asked: Asked | null = null;`,
     ),
     edit(
-      "rpc/datacenter-router.ts",
+      "rpc/route/datacenter-router.ts",
       "        this.#judge(asked, error);\n",
       "        if (!error.isAnswer) breaker.openUntil = now() + 10_000;\n        this.#judge(asked, error);\n",
     ),
@@ -60,13 +60,13 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "datacenter-forgotten",
     "a client agent does not tell its server which datacenter a request is for",
-    edit("rpc/route.ts", "(target, sent, handling);", '(target, { ...sent, datacenter: "" }, handling);'),
+    edit("rpc/route/route.ts", "(target, sent, handling);", '(target, { ...sent, datacenter: "" }, handling);'),
   ),
   bug(
     "far-wait-skipped",
     "a blocking query of another datacenter forgets its index when it is sent on, and is answered at once",
     edit(
-      "rpc/route.ts",
+      "rpc/route/route.ts",
       "return inSlices(request, {",
       "if (this.#isRemote(request) && this.#server !== null) return read({ ...request, read: { ...request.read, index: 0 } });\nreturn inSlices(request, {",
     ),
@@ -75,17 +75,21 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "far-answers-kept",
     "a server keeps stale answers of another datacenter",
     edit(
-      "rpc/route.ts",
+      "rpc/route/route.ts",
       "return await router.deliver(",
       'const kept = (this.kept ??= new Map());\nconst key = JSON.stringify([datacenter, request.endpoint.name, request.args]);\nconst isKept = request.endpoint.kind === "query" && read.consistency === "stale" && read.index === 0;\nif (isKept && kept.has(key)) return kept.get(key);\nconst answer = await router.deliver(',
     ),
-    edit("rpc/route.ts", "caller, send });", "caller, send });\nif (isKept) kept.set(key, answer);\nreturn answer;"),
+    edit(
+      "rpc/route/route.ts",
+      "caller, send });",
+      "caller, send });\nif (isKept) kept.set(key, answer);\nreturn answer;",
+    ),
   ),
   bug(
     "doubled-call-done-twice",
     "a write of another datacenter that comes twice is carried out twice",
     edit(
-      "rpc/serve-forwarded.ts",
+      "rpc/forward/serve-forwarded.ts",
       "await outcomes.once(id, run, callerOf(",
       "request.hops > 0 ? await answerer.command({ ...request, write: null }) : await outcomes.once(id, run, callerOf(",
     ),
@@ -93,7 +97,11 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "write-id-changes",
     "a server gives a write that it sends on a name of its own, and another one when the write comes again after a restart",
-    edit("rpc/received-call.ts", "hops, read, write };", "hops, read, write: call.leaderOnly ? write : null };"),
+    edit(
+      "rpc/forward/received-call.ts",
+      "hops, read, write };",
+      "hops, read, write: call.leaderOnly ? write : null };",
+    ),
   ),
   bug(
     "failover-old-answer",

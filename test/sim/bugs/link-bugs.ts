@@ -21,7 +21,7 @@ export const LINK_BUGS: readonly Bug[] = [
     name: "one-raft-call-in-flight",
     what: "Raft messages wait for the reply to the last call, as in version 0.5.0",
     slowLinks: true,
-    edits: [{ file: "src/rpc/raft-message-sender.ts", find: "sent: release, ", replace: "" }],
+    edits: [{ file: "src/rpc/wire/raft-message-sender.ts", find: "sent: release, ", replace: "" }],
   },
   {
     name: "one-read-index-in-flight",
@@ -53,7 +53,7 @@ export const LINK_BUGS: readonly Bug[] = [
     slowLinks: true,
     edits: [
       {
-        file: "src/rpc/raft-message-sender.ts",
+        file: "src/rpc/wire/raft-message-sender.ts",
         find: "if (at !== null) messages =",
         replace: `if (at !== null && entries) client.call({ id, address: at }, MESSAGE_PATH, batch, { kind, workMs: this.#workMs }).catch(() => {});
           if (at !== null) messages =`,
@@ -79,7 +79,7 @@ export const LINK_BUGS: readonly Bug[] = [
     slowLinks: true,
     edits: [
       {
-        file: "src/rpc/forward-in-pages.ts",
+        file: "src/rpc/forward/forward-in-pages.ts",
         find: "const reply = this.page(from, to);",
         replace: "const reply = this.page(from, to).then(() => this.page(from, to));",
       },

@@ -149,13 +149,13 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "batch-not-current",
     what: "a server answers a client agent's batch of reads from what it has",
-    edits: [edit("rpc/serve-batch.ts", "isCurrent(consistency)", 'isCurrent("stale")')],
+    edits: [edit("rpc/forward/serve-batch.ts", "isCurrent(consistency)", 'isCurrent("stale")')],
   },
   {
     name: "follower-answers-default-reads",
     what: "a default read is answered by any server from what it has",
     edits: [
-      edit("rpc/route.ts", 'if (consistency === "stale")\n', 'if (consistency !== "consistent")\n'),
+      edit("rpc/route/route.ts", 'if (consistency === "stale")\n', 'if (consistency !== "consistent")\n'),
       edit(
         "server/reads/reads.ts",
         "if (!isStale && !server.leading) return",
@@ -216,7 +216,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a write whose outcome is unknown is sent again",
     edits: [
       edit(
-        "rpc/forward-in-datacenter.ts",
+        "rpc/route/forward-in-datacenter.ts",
         'new Set(["not-leader", "no-leader", "unreachable"])',
         'new Set(["not-leader", "no-leader", "unreachable", "timeout", "outcome-unknown"])',
       ),

@@ -27,7 +27,7 @@ export const START_BUGS: readonly Bug[] = [
     name: "hold-adds-to-wait",
     what: "a blocking query waits its full time after it was held for a server to catch up",
     edits: [
-      { file: "src/rpc/before-catch-up.ts", find: "Math.min(limitMs, read.waitMs)", replace: "limitMs" },
+      { file: "src/rpc/route/before-catch-up.ts", find: "Math.min(limitMs, read.waitMs)", replace: "limitMs" },
       { file: "src/rpc/request.ts", find: "request.read.waitMs - heldMs", replace: "request.read.waitMs" },
     ],
   },

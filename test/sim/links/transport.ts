@@ -7,7 +7,7 @@ import type { OpenStream, StreamOptions } from "../../../runtimes/peer-stream-cl
 import { serveStream, STREAM_PATH } from "../../../runtimes/peer-stream-server.ts";
 import { StreamPeers } from "../../../runtimes/peer-streams.ts";
 import type { Peers } from "../../../src/platform.ts";
-import { encodeError } from "../../../src/rpc/envelope.ts";
+import { encodeError } from "../../../src/rpc/wire/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { hostOf, type Network } from "../network.ts";
 import type { SimAgent } from "../sim-agent.ts";

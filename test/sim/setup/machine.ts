@@ -8,7 +8,7 @@ import { FILES, secretSettings } from "../../../src/features/setup/init-files.ts
 import { AGENT_FILE, initialize } from "../../../src/features/setup/init/initialize.ts";
 import { parseInvitation } from "../../../src/features/setup/invitation-text.ts";
 import type { Blobs, Platform } from "../../../src/platform.ts";
-import { decodeReply } from "../../../src/rpc/envelope.ts";
+import { decodeReply } from "../../../src/rpc/wire/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
 import { MANAGEMENT_TOKEN } from "../acl-settings.ts";

@@ -2,7 +2,7 @@
 // then decides. Every call has a handshake, so an expiry hurts at once, while a real connection would outlive it.
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import type { AgentTls } from "../../../src/platform.ts";
-import { callerRefusal, gossipRefusal, type PeerCredential, serverRefusal } from "../../../src/rpc/tls-policy.ts";
+import { callerRefusal, gossipRefusal, type PeerCredential, serverRefusal } from "../../../src/rpc/seal/tls-policy.ts";
 import { assert } from "../../../src/util/assert.ts";
 import type { NodeClock } from "../node-clock.ts";
 import { certificatesOf, type ModelCertificate, publicKeyOf } from "./cryptography.ts";

@@ -4,7 +4,7 @@ import { RoundClock } from "../../../check/round-clock.ts";
 import type { AlertsConfig } from "../../../config/alerts.ts";
 import type { Timer } from "../../../host/timers.ts";
 import { wakingOf } from "../../../host/waking.ts";
-import type { PeerDispatcher } from "../../../rpc/peer-calls.ts";
+import type { PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
 import { alertKey } from "../../../state/tables/alerts.ts";

@@ -2,7 +2,7 @@
 // backup falls apart at the next election.
 import { decode, encode } from "../../../codec/value.ts";
 import { shownUrl } from "../../../config/backup.ts";
-import type { Peer, PeerDispatcher } from "../../../rpc/peer-calls.ts";
+import type { Peer, PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import type { Archive } from "../archive/archive-and-encryption.ts";

@@ -4,7 +4,7 @@ import { shownUrl } from "../../../config/backup.ts";
 import type { Timer } from "../../../host/timers.ts";
 import type { ArchivePlace } from "../../../platform.ts";
 import { notLeader } from "../../../rpc/errors.ts";
-import type { PeerDispatcher } from "../../../rpc/peer-calls.ts";
+import type { PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import { OperationalError } from "../../../types/error.ts";

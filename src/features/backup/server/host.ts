@@ -1,6 +1,6 @@
 // What the parts of continuous backups need from their server.
 import type { BackupConfig } from "../../../config/backup.ts";
-import type { Peer } from "../../../rpc/peer-calls.ts";
+import type { Peer } from "../../../rpc/wire/peer-calls.ts";
 import type { ServerOptions } from "../../../server/server-options.ts";
 import type { Server } from "../../../server/server.ts";
 import type { Archive } from "../archive/archive-and-encryption.ts";

@@ -1,7 +1,7 @@
 // Runs proofs on this server, in a process of its own, and asks other servers to run them.
 import { decode, encode } from "../../../codec/value.ts";
 import type { ArchivePlace } from "../../../platform.ts";
-import type { Peer, PeerDispatcher } from "../../../rpc/peer-calls.ts";
+import type { Peer, PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { type BackupHost, otherServers } from "./host.ts";

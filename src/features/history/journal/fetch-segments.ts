@@ -3,7 +3,7 @@
 import { decode, encode } from "../../../codec/value.ts";
 import type { Timer } from "../../../host/timers.ts";
 import { malformedCall } from "../../../rpc/errors.ts";
-import type { Peer, PeerClient, PeerDispatcher } from "../../../rpc/peer-calls.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { concat } from "../../../util/bytes.ts";

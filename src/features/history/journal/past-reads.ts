@@ -9,7 +9,7 @@ import { WorkPlaces } from "../../../host/long-work-limit.ts";
 import { soon } from "../../../host/inline-or-in-turns.ts";
 import type { Timer } from "../../../host/timers.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
-import { rowsWorth } from "../../../rpc/answer-weight.ts";
+import { rowsWorth } from "../../../rpc/reads/answer-weight.ts";
 import { type Answer, type SharedRead, unshared } from "../../../rpc/answer.ts";
 import type { Gate } from "../../../rpc/acl-gate.ts";
 import { callerGone, onGoneOf, type QueryRequest, READ_NOW } from "../../../rpc/request.ts";

@@ -9,7 +9,7 @@ import type { Reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import type { Answer } from "../../../rpc/answer.ts";
 import type { QueryRequest } from "../../../rpc/request.ts";
-import type { Route } from "../../../rpc/route.ts";
+import type { Route } from "../../../rpc/route/route.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { parseMoment } from "../../../util/moment.ts";
 import { pastReadOf } from "../endpoints/past-queries.ts";

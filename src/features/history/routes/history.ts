@@ -9,7 +9,7 @@ import { isHuge } from "../../../http/large-value.ts";
 import { listReply } from "../../../http/long-list.ts";
 import { type Reply, TRUE } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
-import { rowWorth } from "../../../rpc/answer-weight.ts";
+import { rowWorth } from "../../../rpc/reads/answer-weight.ts";
 import type { QueryOptions } from "../../../rpc/answer.ts";
 import { READ_NOW } from "../../../rpc/request.ts";
 import type { KeyRange } from "../../../state/command.ts";

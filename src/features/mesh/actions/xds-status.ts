@@ -4,7 +4,7 @@ import { type AgentAction, type Listing, LOCAL_READ } from "../../../agent/actio
 import type { Agent } from "../../../agent/agent.ts";
 import { seesNode, seesService } from "../../../endpoint/acl-filter.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
-import { callAction } from "../../../rpc/forward-request.ts";
+import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { malformedCall } from "../../../rpc/errors.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";

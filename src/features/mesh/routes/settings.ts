@@ -3,7 +3,7 @@
 import type { Context } from "../../../http/handler-context.ts";
 import type { Reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
-import { isSilence } from "../../../rpc/answer-cache-entry.ts";
+import { isSilence } from "../../../rpc/reads/answer-cache-entry.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { meshSettings, type MeshSettings } from "../actions/settings.ts";
 

@@ -1,6 +1,6 @@
 // All writes reach Consul through the leader. A leader whose link agent is down hands over to a server that has one.
 import type { Agent } from "../../../agent/agent.ts";
-import { callAction } from "../../../rpc/forward-request.ts";
+import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { migrationRead } from "../actions.ts";
 import type { ConsulLink } from "./consul-api.ts";

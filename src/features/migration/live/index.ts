@@ -1,6 +1,6 @@
 // The entry point of the migration's code. See DESIGN.md.
 import type { Agent } from "../../../agent/agent.ts";
-import type { Detour } from "../../../rpc/route.ts";
+import type { Detour } from "../../../rpc/route/route.ts";
 import type { MigrationCode } from "../agent-migration.ts";
 import type { ConsulTransport } from "./consul-api.ts";
 import { serveClient } from "./agent-front.ts";

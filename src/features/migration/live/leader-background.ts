@@ -1,5 +1,5 @@
 // The leader's background work: it ends abandoned holds, refreshes the copy, and reports stray writes.
-import { ChangeSignal } from "../../../rpc/change-signal.ts";
+import { ChangeSignal } from "../../../rpc/servers/change-signal.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
 import { AclCopy } from "./acl-copy.ts";

@@ -1,6 +1,6 @@
 // The operator's steps. They run on the leader, one at a time. DESIGN.md explains why their order is safe.
 import { inTime, unlessAborted } from "../../../host/unless-aborted.ts";
-import { callAction } from "../../../rpc/forward-request.ts";
+import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";

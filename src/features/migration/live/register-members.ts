@@ -1,7 +1,7 @@
 // The leader registers its pool's members in Consul, with a check that follows their health. After the switch it also
 // copies their services, for clients that still read from Consul.
 import { catalogMember } from "../../../agent/pool/member-tags.ts";
-import { ChangeSignal } from "../../../rpc/change-signal.ts";
+import { ChangeSignal } from "../../../rpc/servers/change-signal.ts";
 import { type PoolMember, SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";

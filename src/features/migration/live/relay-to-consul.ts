@@ -4,7 +4,7 @@ import { ANONYMOUS_SECRET_ID } from "../../../acl/builtin.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { refuseDuringMigration } from "../../../endpoint/kv-expiring.ts";
-import { ChangeSignal } from "../../../rpc/change-signal.ts";
+import { ChangeSignal } from "../../../rpc/servers/change-signal.ts";
 import { malformedCall, noLeader, notLeader } from "../../../rpc/errors.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration } from "../../../types/migration.ts";

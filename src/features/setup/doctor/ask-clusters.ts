@@ -3,7 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { serverTags } from "../../../agent/pool/member-tags.ts";
 import type { StrayServer } from "../../../doctor/facts.ts";
-import { type ClusterIdentity, askCluster, FENCED_PREFIX, isStrayFrom } from "../../../rpc/which-cluster.ts";
+import { type ClusterIdentity, askCluster, FENCED_PREFIX, isStrayFrom } from "../../../rpc/servers/which-cluster.ts";
 
 const SERVERS_MAX = 32;
 

@@ -4,7 +4,7 @@ import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { STALLS_PERIOD_MS } from "../../../agent/telemetry/agent-metrics.ts";
 import type { AgentPace, Pace } from "../../../doctor/facts.ts";
-import { callAction } from "../../../rpc/forward-request.ts";
+import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { fullCodeOf, OperationalError } from "../../../types/error.ts";
 import type { Journal } from "../../history/journal/journal.ts";

@@ -3,7 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { splitHostPort, withPort } from "../../../agent/pool/member-address.ts";
 import { isReadReplica, serverTags } from "../../../agent/pool/member-tags.ts";
 import type { PortProbe, Reach, ServerProbe } from "../../../doctor/facts.ts";
-import { PING_PATH } from "../../../rpc/ping.ts";
+import { PING_PATH } from "../../../rpc/servers/ping.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { faultOf } from "./call-fault.ts";
 

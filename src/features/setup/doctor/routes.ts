@@ -9,7 +9,7 @@ import { shownUrl } from "../../../config/backup.ts";
 import { exposureOf, isLoopbackOnly } from "../../../config/exposed-ports.ts";
 import { idleSettingWarnings } from "../../../config/idle-settings.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
-import { callAction } from "../../../rpc/forward-request.ts";
+import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { fullCodeOf, OperationalError } from "../../../types/error.ts";
 import { isSameSecret } from "../../../agent/acl/secret-cache.ts";

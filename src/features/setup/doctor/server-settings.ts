@@ -6,7 +6,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { isReadReplica } from "../../../agent/pool/member-tags.ts";
 import type { ServerSettings, SharedSettings } from "../../../doctor/facts.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
-import { callAction } from "../../../rpc/forward-request.ts";
+import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { fullCodeOf, OperationalError } from "../../../types/error.ts";
 import { utf8 } from "../../../util/bytes.ts";

@@ -2,9 +2,9 @@
 // the new gossip key. The reply is encrypted for the caller, as a compromised server could relay the call as its own.
 import { decode, encode } from "../../../codec/value.ts";
 import type { Peers } from "../../../platform.ts";
-import { decodeReply } from "../../../rpc/envelope.ts";
+import { decodeReply } from "../../../rpc/wire/envelope.ts";
 import { malformedCall } from "../../../rpc/errors.ts";
-import { ENROLL_PATH } from "../../../rpc/tls-policy.ts";
+import { ENROLL_PATH } from "../../../rpc/seal/tls-policy.ts";
 import { concat, equal, utf8 } from "../../../util/bytes.ts";
 import { bytes, type Validator, record, text } from "../../../util/shape-check.ts";
 import { loadPki } from "../../ca/pki/index.ts";

@@ -4,7 +4,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { isServer } from "../../../agent/pool/member-tags.ts";
 import type { MemberView } from "../../../gossip/types.ts";
-import { callAction } from "../../../rpc/forward-request.ts";
+import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { malformedCall } from "../../../rpc/errors.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";

@@ -2,7 +2,7 @@
 import { type AgentAction, LOCAL_WRITE } from "../../../agent/actions/action.ts";
 import { decode } from "../../../codec/value.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
-import type { Successor } from "../../../rpc/which-cluster.ts";
+import type { Successor } from "../../../rpc/servers/which-cluster.ts";
 import { invalid, OperationalError } from "../../../types/error.ts";
 import { flag, list, record, text } from "../../../util/shape-check.ts";
 

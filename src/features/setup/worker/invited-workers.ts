@@ -1,7 +1,7 @@
 // Keeps a tunnel to each Worker that the store lists, and makes those Workers known as datacenters.
 import type { Agent } from "../../../agent/agent.ts";
 import type { Timer } from "../../../host/timers.ts";
-import type { KnownDatacenter } from "../../../rpc/datacenter-router.ts";
+import type { KnownDatacenter } from "../../../rpc/route/datacenter-router.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
 import { tunnelsInUse } from "../doctor/ask-workers.ts";

@@ -3,7 +3,7 @@ import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { CallBodies } from "../../../../runtimes/node/peers/call-body.ts";
 import { cipher } from "../../../../runtimes/node/cipher.ts";
-import { NOBODY, Seal } from "../../../../src/rpc/seal.ts";
+import { NOBODY, Seal } from "../../../../src/rpc/seal/seal.ts";
 import { startTestAgent } from "../../../support/agent.ts";
 
 const MIB = 1024 * 1024;

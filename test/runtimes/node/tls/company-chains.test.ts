@@ -17,7 +17,7 @@ import { httpsFetch } from "../../../../runtimes/node/tls/outside-fetch.ts";
 import { certificateWarnings } from "../../../../runtimes/node/tls/certificate-self-test.ts";
 import { isUnusualButValid } from "../../../../runtimes/node/tls/unusual-chain.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
-import { encodeAnswer } from "../../../../src/rpc/envelope.ts";
+import { encodeAnswer } from "../../../../src/rpc/wire/envelope.ts";
 import { fixture, holder, LOCAL } from "./support.ts";
 
 const { dir, portOf } = await fixture();

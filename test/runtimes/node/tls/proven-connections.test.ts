@@ -9,12 +9,12 @@ import { cipher } from "../../../../runtimes/node/cipher.ts";
 import { listenPeers } from "../../../../runtimes/node/peers.ts";
 import { channelBinding } from "../../../../runtimes/node/tls/channel-binding.ts";
 import type { PeerHandle } from "../../../../runtimes/peer-call-limits.ts";
-import { decodeReply, encodeAnswer } from "../../../../src/rpc/envelope.ts";
-import { RefusalLog } from "../../../../src/rpc/refusal-log.ts";
-import { NOBODY, Seal } from "../../../../src/rpc/seal.ts";
-import { isSealed } from "../../../../src/rpc/sealed-form.ts";
-import { SealedDispatcher, SealedPeers } from "../../../../src/rpc/sealed-peers.ts";
-import { KEY, OTHER_KEY } from "../../../rpc/seal-fixture.ts";
+import { decodeReply, encodeAnswer } from "../../../../src/rpc/wire/envelope.ts";
+import { RefusalLog } from "../../../../src/rpc/seal/refusal-log.ts";
+import { NOBODY, Seal } from "../../../../src/rpc/seal/seal.ts";
+import { isSealed } from "../../../../src/rpc/seal/sealed-form.ts";
+import { SealedDispatcher, SealedPeers } from "../../../../src/rpc/seal/sealed-peers.ts";
+import { KEY, OTHER_KEY } from "../../../rpc/seal/seal-fixture.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { fixture, holder, LOCAL } from "./support.ts";
 

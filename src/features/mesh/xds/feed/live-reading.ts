@@ -2,9 +2,9 @@
 import type { Need, Rights } from "../../../../acl/rights.ts";
 import type { Agent } from "../../../../agent/agent.ts";
 import type { Logger } from "../../../../agent/telemetry/logger.ts";
-import { isSilence } from "../../../../rpc/answer-cache-entry.ts";
+import { isSilence } from "../../../../rpc/reads/answer-cache-entry.ts";
 import type { QueryOptions } from "../../../../rpc/answer.ts";
-import { follow } from "../../../../rpc/follow-query.ts";
+import { follow } from "../../../../rpc/reads/follow-query.ts";
 import { type ErrorCode, OperationalError } from "../../../../types/error.ts";
 import { backoffMs } from "../../../../util/backoff.ts";
 import type { Reading } from "../resources/source.ts";

@@ -9,7 +9,7 @@ import { entryNeeds } from "../../../../endpoint/config-entries.ts";
 import { keyOf, type QueryEndpoint } from "../../../../endpoint/endpoint.ts";
 import { healthService } from "../../../../endpoint/health.ts";
 import { queryExecute } from "../../../../endpoint/prepared-query.ts";
-import { isSilence } from "../../../../rpc/answer-cache-entry.ts";
+import { isSilence } from "../../../../rpc/reads/answer-cache-entry.ts";
 import type { Answer } from "../../../../rpc/answer.ts";
 import { askedBy, newRequest } from "../../../../rpc/request.ts";
 import type { DiscoveryChain } from "../../../../types/discovery-chain.ts";
