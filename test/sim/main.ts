@@ -33,7 +33,7 @@ const USAGE = `npm run sim -- [options]
   --forming           servers with mixed values of bootstrap_expect form the cluster under faults
   --small-clusters    each fault of each member of each small cluster; takes --only REGEX, --seed and --trace
   --failover          applications with several addresses increment, take and lock with the real client
-  --old-agent         like --failover, and one agent runs 0.8.0
+  --old-agent         like --failover, and one agent runs 0.8.0; with --forming, some of the servers do
   --short-locks       like --failover, with locks, leaders and semaphores that have takeoverMs
   --expiring          clients use expiring keys, counters and one-time codes
   --slow-links        large values, lists and snapshots cross thin and far links
@@ -230,7 +230,8 @@ function wishesOf(): ScenarioWishes {
   if (flags.alerts === true) wishes.alerts = true;
   if (flags.apps === true) wishes.apps = true;
   if (flags.forming === true) wishes.forming = true;
-  if ((flags.failover ?? flags["old-agent"] ?? flags["short-locks"]) === true) wishes.failover = true;
+  if ((flags.failover ?? flags["short-locks"]) === true) wishes.failover = true;
+  if (flags["old-agent"] === true && flags.forming !== true) wishes.failover = true;
   if (flags["short-locks"] === true) wishes.shortLocks = true;
   if (flags["old-agent"] === true) wishes.oldAgent = true;
   if (flags.expiring === true) wishes.expiring = true;

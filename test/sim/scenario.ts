@@ -5,7 +5,7 @@ import { Random } from "../../src/util/random.ts";
 import { FORMAT_VERSIONS } from "../../src/version.ts";
 import { type AlertTimes, makeAlertTimes } from "./alerts/receivers.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
-import { FORMING_SERVERS, isFormingFault, makeExpects } from "./forming/mixes.ts";
+import { FORMING_SERVERS, isFormingFault, makeExpects, makeOldServers } from "./forming/mixes.ts";
 import { makeSlowLinks, type SlowLinks, slowSettings } from "./slow-links/plan.ts";
 import { HELD_FORMAT } from "./releases.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
@@ -86,6 +86,8 @@ export interface Scenario {
   oldAgent?: "client" | "server";
   /** Each server's `bootstrap_expect`. The servers then start at different times, under faults. */
   expects?: readonly number[];
+  /** With `expects`: the numbers, from 0, of the servers that run 0.8.0. */
+  oldServers?: readonly number[];
   /** Absent: the links have no rate. */
   slowLinks?: SlowLinks;
   /** Absent: no backups. */
@@ -126,7 +128,7 @@ export interface ScenarioWishes {
   failover?: true;
   /** With `failover`: the applications also contend for locks with `takeoverMs`. */
   shortLocks?: true;
-  /** With `failover`: one agent runs 0.8.0. */
+  /** With `failover`: one agent runs 0.8.0. With `forming`: some servers do. */
   oldAgent?: true;
   /** Servers with mixed values of `bootstrap_expect` form the cluster under faults. */
   forming?: true;
@@ -321,19 +323,25 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
 }
 
 function makeFormingScenario(seed: number, rhythms: readonly Rhythm[], wishes: ScenarioWishes): Scenario {
-  const hasOtherSetUp = Object.entries(wishes).some(([name, wish]) => wish === true && name !== "readReplicas");
+  const { oldAgent, ...others } = wishes;
+  const hasOtherSetUp = Object.entries(others).some(([name, wish]) => wish === true && name !== "readReplicas");
   if (hasOtherSetUp || (wishes.datacenters ?? 1) > 1)
-    throw new Error("--forming can be combined only with --read-replicas");
+    throw new Error("--forming can be combined only with --read-replicas and --old-agent");
   const random = new Streams(seed).of("expects");
   const servers = wishes.servers ?? pick(random, FORMING_SERVERS);
   if (servers < 2) throw new Error("--forming needs at least two servers");
   const usual = makeScenario(
     seed,
     rhythms.filter(({ name }) => isFormingFault(name)),
-    { ...FORMING, ...wishes, servers },
+    { ...FORMING, ...others, servers },
   );
   for (const fault of usual.faults) fault.atMs -= QUIET_MS;
-  return { ...usual, expects: makeExpects(random, servers), settings: { ...usual.settings, joining: true } };
+  return {
+    ...usual,
+    expects: makeExpects(random, servers),
+    ...(oldAgent === true && { oldServers: makeOldServers(random, servers) }),
+    settings: { ...usual.settings, joining: true },
+  };
 }
 
 function makeSlowLinksScenario(seed: number, rhythms: readonly Rhythm[], wishes: ScenarioWishes): Scenario {

@@ -105,7 +105,7 @@ const EVENTS_PER_BREATH = 50_000;
 /** Runs a scenario to its end, or to the first violation. */
 export async function simulate(scenario: Scenario, options: SimulateOptions): Promise<Outcome> {
   const startedAt = performance.now();
-  if ((scenario.upgradeFrom ?? scenario.oldAgent) !== undefined) await prepareReleased();
+  if ((scenario.upgradeFrom ?? scenario.oldAgent ?? scenario.oldServers) !== undefined) await prepareReleased();
   const restorePki = scenario.setup === true ? await useModelPki() : undefined;
   const run = new Run(scenario, options);
   const violation = await run.toEnd().finally(restorePki);

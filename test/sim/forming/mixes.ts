@@ -1,6 +1,6 @@
-// The values of `bootstrap_expect` in a run with `--forming`.
+// The values of `bootstrap_expect`, and the versions, in a run with `--forming`.
 import type { Random } from "../../../src/util/random.ts";
-import { pick } from "../streams.ts";
+import { chance, pick } from "../streams.ts";
 
 export const FORMING_SERVERS = [3, 4, 5, 5, 5, 7];
 
@@ -19,5 +19,13 @@ export function makeExpects(random: Random, servers: number): number[] {
     const [least = Infinity, next = Infinity] = expects.filter((expect) => expect > 0).sort((a, b) => a - b);
     const isEnough = (size: number): boolean => size > 0 && expects.filter((expect) => expect <= size).length >= size;
     if (least + next > servers && expects.some(isEnough)) return expects;
+  }
+}
+
+/** Draws the numbers of the servers that run 0.8.0. At least one server does, and at least one does not. */
+export function makeOldServers(random: Random, servers: number): number[] {
+  for (;;) {
+    const old = Array.from({ length: servers }, (_, at) => at).filter(() => chance(random, 0.5));
+    if (old.length > 0 && old.length < servers) return old;
   }
 }

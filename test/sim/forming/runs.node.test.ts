@@ -19,3 +19,15 @@ for (const expects of [
     }
     assert.ok(cuts > 0, "no run had a partition");
   });
+
+for (const [seed, expects, oldServers] of [
+  [1, [3, 0, 0], [0]],
+  [2, [3, 0, 0], [1, 2]],
+  [3, [3, 3, 3, 3, 3], [0, 3]],
+] as const)
+  test(`simulator: servers that expect ${expects.join()} form one cluster, with ${oldServers.length} of 0.8.0`, async () => {
+    const scenario = makeScenario(seed, faultKinds, { forming: true, servers: expects.length });
+    const { fired } = await passes({ ...scenario, expects, oldServers });
+    assert.equal(fired.get("forming-old-server"), oldServers.length);
+    assert.ok(fired.has("forming-cut"), "the run had no partition");
+  });

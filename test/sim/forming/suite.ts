@@ -48,6 +48,10 @@ class Forming implements Checker {
     const world = this.#world;
     const random = this.#random;
     const apartMs = pick(random, APART_MS);
+    for (const at of world.scenario.oldServers ?? []) {
+      world.servers[at]!.isReleased = true;
+      world.fire("forming-old-server");
+    }
     for (const agent of world.servers) world.after(between(random, 0, apartMs), () => world.start(agent));
     if (chance(random, 0.5))
       this.#cutOff(
