@@ -3,8 +3,8 @@
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "../src/client/index.ts";
-import { startEdge } from "../test/features/setup/edge.ts";
-import { firstServer } from "../test/features/setup/machines.ts";
+import { startEdge } from "../test/features/invited-worker/edge.ts";
+import { firstServer } from "../test/features/init/machines.ts";
 
 const SETTLE_MS = 70_000;
 const MEASURE_MS = 180_000;

@@ -15,7 +15,7 @@ import type { TestContext } from "node:test";
 import { brotliCompressSync, constants } from "node:zlib";
 import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checker/checker-protocol.ts";
 import { stringifyJson } from "../src/util/json.ts";
-import { Machine } from "../test/features/setup/machines.ts";
+import { Machine } from "../test/features/init/machines.ts";
 import { LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";
 import { eventually, eventuallyWorks, temporaryDir } from "../test/support/eventually.ts";
 import { WebhookReceiver } from "../test/support/webhook-receiver.ts";

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorText } from "../src/cli/error-text.ts";
 import { createClient } from "../src/client/app-client.ts";
-import { Trial } from "../src/features/setup/try/trial.ts";
+import { Trial } from "../src/features/doctor/try/trial.ts";
 import { costsOf, HELP } from "./try-deployment/help.ts";
 import { optionsOf } from "./try-deployment/options.ts";
 import { runSteps } from "./try-deployment/run.ts";

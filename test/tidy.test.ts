@@ -173,7 +173,9 @@ test("imports follow the order of the folders, so the core never imports a featu
 });
 
 test("a feature imports only features that come earlier in the feature list", () => {
-  const order = /features: .* = \[([\w\s,]*)onDemand/.exec(read("src/features/all.ts"))![1]!.match(/\w+/g)!;
+  const listed = /features: .* = \[([\w\s,]*)onDemand/.exec(read("src/features/all.ts"))![1]!.match(/\w+/g)!;
+  // The feature `lockOut` is in the folder lock-out.
+  const order = listed.map((name) => name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`));
   const rank = (path: string): number => order.indexOf(/^src\/features\/([\w-]+)\//.exec(path)?.[1] ?? "");
   const folders = readdirSync(join(root, "src/features")).filter((name) => !name.includes("."));
   assert.deepEqual(folders.toSorted(), order.toSorted());

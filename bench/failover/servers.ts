@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
 import { createClient } from "../../src/client/index.ts";
-import { Machine } from "../../test/features/setup/machines.ts";
+import { Machine } from "../../test/features/init/machines.ts";
 import type { Place } from "../../test/system/clusters/group.ts";
 import { Network } from "../../test/system/clusters/network.ts";
 import type { Store } from "./load.ts";

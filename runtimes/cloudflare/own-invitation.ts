@@ -3,7 +3,7 @@ import {
   parseWorkerInvitation,
   TUNNEL_PATH,
   type WorkerInvitation,
-} from "../../src/features/setup/worker/invitation.ts";
+} from "../../src/features/invited-worker/invitation.ts";
 import { datacentersOf, type Environment } from "./worker-variables.ts";
 
 /** The secret's content, or null. */

@@ -15,7 +15,7 @@ import { idleSettingWarnings } from "../../src/config/idle-settings.ts";
 import { exposureWarning, cannotJoinAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
 import { type AgentOptions, features } from "../../src/features/all.ts";
-import { FILES, secretSettings } from "../../src/features/setup/init-files.ts";
+import { FILES, secretSettings } from "../../src/features/init/init-files.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { type RunningAgent, startAgent } from "../../src/running-agent.ts";

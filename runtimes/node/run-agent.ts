@@ -3,7 +3,7 @@ import type { ShownBackup } from "../../src/cli/io.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { type AgentFlags, agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
-import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../src/features/setup/secrets/variables.ts";
+import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../src/features/init/secrets/variables.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { OperationalError, refused } from "../../src/types/error.ts";

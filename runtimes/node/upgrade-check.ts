@@ -62,9 +62,9 @@ async function check(agent: Agent): Promise<void> {
 /** Only the store lists invited Workers, so it is replayed in memory. */
 async function askWorkers(agent: Agent): Promise<[who: string, isOlder: Promise<boolean>][]> {
   const [{ replayStored }, { workerTokens }, { isOlderWorker }] = await Promise.all([
-    import("../../src/features/setup/adopt/replay-stored.ts"),
-    import("../../src/features/setup/machine-tokens.ts"),
-    import("../../src/features/setup/worker/tunnel.ts"),
+    import("../../src/features/init/adopt/replay-stored.ts"),
+    import("../../src/features/invited-worker/known-workers.ts"),
+    import("../../src/features/invited-worker/tunnel.ts"),
   ]);
   const logStore = await openLogStore(join(agent.config.dataDir, "raft"), { notice: agent.log.warn });
   const log = await logStore.load().finally(() => logStore.close());

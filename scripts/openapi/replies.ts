@@ -18,7 +18,7 @@ import type { Intention } from "../../src/types/intention.ts";
 import type { AlertRetirement, AlertStatus, AlertTest } from "../../src/types/alerts.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
 import type { RecoveryFileFacts } from "../../src/doctor/facts.ts";
-import type { IssuedRecoveryFile } from "../../src/features/setup/rebuild/routes.ts";
+import type { IssuedRecoveryFile } from "../../src/features/init/keys/recovery-file.ts";
 import type { LockOutReport } from "../../src/types/lock-out.ts";
 import type { Availability } from "../../src/types/availability.ts";
 import type { History, KeyDeletions, UndoPreview } from "../../src/types/journal.ts";

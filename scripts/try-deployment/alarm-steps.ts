@@ -2,7 +2,7 @@
 // These steps send nothing while the work falls due, and then ask when the object woke.
 import type { Read, ReadOptions } from "../../src/client/transport.ts";
 import type { HealthCheck } from "../../src/client/types.ts";
-import { NotTried, type Trial } from "../../src/features/setup/try/trial.ts";
+import { NotTried, type Trial } from "../../src/features/doctor/try/trial.ts";
 import { type DeploymentStep, type ObjectTimes, type Settings, timesOf } from "./step.ts";
 
 /** A wake-up counts as the alarm's if it is at most this much before or after its time. */

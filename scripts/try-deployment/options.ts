@@ -1,6 +1,6 @@
 // Reads the command line, and chooses the steps.
 import { parseArgs } from "node:util";
-import { STEPS as SMOKE_STEPS } from "../../src/features/setup/try/steps.ts";
+import { STEPS as SMOKE_STEPS } from "../../src/features/doctor/try/steps.ts";
 import { expiry, httpCheck, ttlCheck } from "./alarm-steps.ts";
 import { snapshot } from "./snapshot-step.ts";
 import type { DeploymentStep } from "./step.ts";

@@ -1,6 +1,6 @@
 // Runs the steps within a time limit, cleans up, and prints the report.
 import { errorText } from "../../src/cli/error-text.ts";
-import { isDenied, NotTried, type Trial } from "../../src/features/setup/try/trial.ts";
+import { isDenied, NotTried, type Trial } from "../../src/features/doctor/try/trial.ts";
 import { type DeploymentStep, type Settings, timesOf } from "./step.ts";
 
 /** Of ten minutes, this leaves 20 s for a write that is under way, and a minute for each attempt to clean up. */

@@ -1,8 +1,8 @@
 // What the steps have in common. A step returns what it has seen. It throws `NotTried` if that proves nothing, and any
 // other error if the Worker is wrong.
 import type { AgentFacts } from "../../src/doctor/facts.ts";
-import type { StepSettings } from "../../src/features/setup/try/steps.ts";
-import type { Trial } from "../../src/features/setup/try/trial.ts";
+import type { StepSettings } from "../../src/features/doctor/try/steps.ts";
+import type { Trial } from "../../src/features/doctor/try/trial.ts";
 
 /** The settings of a run. */
 export interface Settings extends StepSettings {

@@ -1,5 +1,5 @@
 // Sends requests without a token and with a wrong one. If one gets through, it can change only the trial's own key.
-import { NotTried } from "../../src/features/setup/try/trial.ts";
+import { NotTried } from "../../src/features/doctor/try/trial.ts";
 import { text } from "../../src/util/bytes.ts";
 import type { DeploymentStep } from "./step.ts";
 import { fetchDirectly } from "./token-safety.ts";

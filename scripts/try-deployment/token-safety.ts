@@ -1,6 +1,6 @@
 // Keeps the token off unencrypted connections, away from other hosts, and out of the report.
 import { LOOPBACK } from "../../src/client/call-fetch.ts";
-import { withoutSecrets } from "../../src/features/setup/try/without-secrets.ts";
+import { withoutSecrets } from "../../src/features/doctor/try/without-secrets.ts";
 
 /** An error message may be cut in the middle of the token, so any piece of this length is hidden. */
 const PIECE_CHARS = 8;

@@ -6,12 +6,16 @@ import { alerts } from "./alerts/index.ts";
 import { backup, type BackupOptions } from "./backup/index.ts";
 import { ca, type CaOptions } from "./ca/index.ts";
 import { deploy } from "./deploy/index.ts";
+import { doctor } from "./doctor/index.ts";
 import { history } from "./history/index.ts";
+import { init } from "./init/index.ts";
+import { invitedWorker } from "./invited-worker/index.ts";
+import { lockOut } from "./lock-out/index.ts";
 import { login } from "./login/index.ts";
 import { mesh } from "./mesh/index.ts";
 import { migration, type MigrationOptions } from "./migration/index.ts";
 import { page } from "./page/index.ts";
-import { setup } from "./setup/index.ts";
+import { rebuild } from "./rebuild/index.ts";
 import { stack } from "./stack/index.ts";
 import { urls } from "./urls/index.ts";
 
@@ -29,7 +33,11 @@ export const features: readonly Feature<AgentOptions>[] = [
   migration,
   backup,
   history,
-  setup,
+  invitedWorker,
+  init,
+  lockOut,
+  rebuild,
+  doctor,
   alerts,
   stack,
   urls,

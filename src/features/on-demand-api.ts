@@ -3,12 +3,27 @@
 import type { Api } from "../http/feature.ts";
 import { alertsApi } from "./alerts/api.ts";
 import { caApi } from "./ca/api.ts";
+import { doctorApi } from "./doctor/api.ts";
 import { historyApi } from "./history/api.ts";
+import { initApi } from "./init/api.ts";
+import { lockOutApi } from "./lock-out/api.ts";
 import { loginApi } from "./login/api.ts";
 import { meshApi } from "./mesh/api.ts";
 import { migrationApi } from "./migration/api.ts";
 import { pageApi } from "./page/api.ts";
-import { setupApi } from "./setup/api.ts";
+import { rebuildApi } from "./rebuild/api.ts";
 
 /** In the order of all.ts. */
-export const apis: readonly Api[] = [loginApi, caApi, meshApi, pageApi, migrationApi, historyApi, setupApi, alertsApi];
+export const apis: readonly Api[] = [
+  loginApi,
+  caApi,
+  meshApi,
+  pageApi,
+  migrationApi,
+  historyApi,
+  initApi,
+  lockOutApi,
+  rebuildApi,
+  doctorApi,
+  alertsApi,
+];

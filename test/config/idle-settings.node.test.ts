@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "../../src/util/bytes.ts";
 import { run } from "../cli/fake-io.ts";
-import { datacenter } from "../features/setup/secured.ts";
+import { datacenter } from "../features/init/secured.ts";
 
 const IDLE = /acl.default_policy does not protect the API, because ACLs are off: set acl.enabled = true/;
 

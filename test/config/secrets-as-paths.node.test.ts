@@ -17,7 +17,7 @@ import { connectionFlags } from "../../src/cli/agent-address-and-token.ts";
 import { configKeys } from "../../src/config/schema.ts";
 import { startTestAgent, testConfig } from "../support/agent.ts";
 import { commandTable, runCli } from "../support/commands.ts";
-import { formatRecovery } from "../../src/features/setup/rebuild/recovery-file.ts";
+import { formatRecovery } from "../../src/features/init/keys/recovery-file.ts";
 import { eventually, temporaryDir } from "../support/eventually.ts";
 import { freePorts } from "../support/ports.ts";
 import { launchAgent } from "../support/process.ts";

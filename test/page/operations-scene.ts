@@ -9,7 +9,7 @@ import { text as textOf } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { buildPage } from "../../scripts/page.ts";
-import { type Answer, Machine } from "../features/setup/machines.ts";
+import { type Answer, Machine } from "../features/init/machines.ts";
 
 /** It would show as an image, and break the security policy, if the page took it for HTML. */
 export const HOSTILE = "<img src=x onerror=alert(1)>";

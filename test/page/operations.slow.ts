@@ -8,7 +8,7 @@ import { judge } from "../../src/doctor/build-report.ts";
 import type { Facts } from "../../src/doctor/facts.ts";
 import { gather } from "../../src/doctor/gather-facts.ts";
 import { Transport } from "../../src/client/transport.ts";
-import { Machine } from "../features/setup/machines.ts";
+import { Machine } from "../features/init/machines.ts";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { WAIT_MS_MAX } from "../support/eventually.ts";
 import { launchBrowser, Visitor } from "./browser.ts";

@@ -1,4 +1,4 @@
-// The rules of a merge that need a secondary datacenter or an auth method. test/features/setup has the others.
+// The rules of a merge that need a secondary datacenter or an auth method. test/features/init has the others.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { anonymousToken, builtinPolicies } from "../../src/acl/builtin-records.ts";

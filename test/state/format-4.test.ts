@@ -1,7 +1,7 @@
 // The conversion to format 4, and what edits and restores do to its records. The descriptions are those of 0.3.0.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { savedMark } from "../../src/features/setup/rebuild/saved-mark.ts";
+import { savedMark } from "../../src/features/rebuild/saved-mark.ts";
 import { accessAfterRestore, accessRows } from "../../src/state/acl/access-after-restore.ts";
 import { markAccessor } from "../../src/state/before-format-4.ts";
 import { ALERT } from "./alert-fixtures.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { faultOf } from "../../src/features/setup/doctor/call-fault.ts";
+import { faultOf } from "../../src/features/doctor/call-fault.ts";
 import { decodeReply, encodeError } from "../../src/rpc/wire/envelope.ts";
 import { means } from "../../src/types/error-phrases.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -63,8 +63,8 @@ const ALLOWED: Record<string, number> = {
   "src/features/mesh/xds/resources/unobeyed.ts": 2,
   "src/features/mesh/xds/tracing-fallback.ts": 2,
   "src/features/page/access/check-rules.ts": 2,
-  "src/features/setup/adopt/adopted-tokens.ts": 1,
-  "src/features/setup/worker/tunnel.ts": 1,
+  "src/features/init/adopt/adopted-tokens.ts": 1,
+  "src/features/invited-worker/tunnel.ts": 1,
   "src/features/stack/order.ts": 1,
   "src/features/stack/plan.ts": 1,
   "src/http/routes/prepared-query.ts": 1,

@@ -4,7 +4,7 @@
 import { features } from "../../../src/features/all.ts";
 import type { ContinuousBackup } from "../../../src/features/backup/server/continuous-backup.ts";
 import { continuousBackups } from "../../../src/features/backup/status.ts";
-import { TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
+import { TUNNEL_PATH } from "../../../src/features/invited-worker/invitation.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/running-agent.ts";
 import { WebRequest } from "../../../src/http/web-request.ts";

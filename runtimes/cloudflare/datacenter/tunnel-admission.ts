@@ -6,8 +6,8 @@ import {
   AcceptedClusters,
   type ClustersHost,
   type KeptClusters,
-} from "../../../src/features/setup/worker/accepted-clusters.ts";
-import { ANSWERS_HEADER, type WorkerInvitation } from "../../../src/features/setup/worker/invitation.ts";
+} from "../../../src/features/invited-worker/accepted-clusters.ts";
+import { ANSWERS_HEADER, type WorkerInvitation } from "../../../src/features/invited-worker/invitation.ts";
 import { newRequest, READ_STALE } from "../../../src/rpc/request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { SqlStorage } from "../object-state.ts";

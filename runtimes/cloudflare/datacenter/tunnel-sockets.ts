@@ -1,7 +1,7 @@
 // Admits the sockets that servers on machines open to the Worker that they have invited. tunnels.ts uses them.
 import type { Agent } from "../../../src/agent/agent.ts";
-import type { Applicant } from "../../../src/features/setup/worker/accepted-clusters.ts";
-import { KEY_HEADER, TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
+import type { Applicant } from "../../../src/features/invited-worker/accepted-clusters.ts";
+import { KEY_HEADER, TUNNEL_PATH } from "../../../src/features/invited-worker/invitation.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { givenInvitation, invitationFault, invitedKey } from "../own-invitation.ts";
 import type { Environment } from "../worker-variables.ts";

@@ -1,14 +1,14 @@
 // How an invited Worker calls the servers on machines: over the sockets that they have opened. Each socket is one
 // server to the router, which then chooses among them as it does on machines.
 import type { Agent } from "../../../src/agent/agent.ts";
-import type { WorkerInvitation } from "../../../src/features/setup/worker/invitation.ts";
+import type { WorkerInvitation } from "../../../src/features/invited-worker/invitation.ts";
 import {
   decodeTunnelMessage,
   encodeTunnelMessage,
   PartReader,
   proofOf,
   sendParts,
-} from "../../../src/features/setup/worker/tunnel-messages.ts";
+} from "../../../src/features/invited-worker/tunnel-messages.ts";
 import type { Feature } from "../../../src/http/feature.ts";
 import type { Timer } from "../../../src/host/timers.ts";
 import type { CallTracker, Peers } from "../../../src/platform.ts";

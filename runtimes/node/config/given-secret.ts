@@ -3,19 +3,19 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { secretHash } from "../../../src/acl/hash.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { fileText } from "../../../src/config/file-text.ts";
-import type { SigningHost } from "../../../src/features/setup/agent-ca.ts";
-import { FILES, parseOwn } from "../../../src/features/setup/init-files.ts";
-import type { JoinClock } from "../../../src/features/setup/init/join-by-invitation.ts";
-import { isOfAuthority } from "../../../src/features/setup/invitation-text.ts";
-import { rotationForm } from "../../../src/features/setup/lock-out/rotation.ts";
+import type { SigningHost } from "../../../src/features/init/keys/agent-ca.ts";
+import { FILES, parseOwn } from "../../../src/features/init/init-files.ts";
+import type { JoinClock } from "../../../src/features/init/machine/join-by-invitation.ts";
+import { isOfAuthority } from "../../../src/features/init/joining/invitation-text.ts";
+import { rotationForm } from "../../../src/features/init/keys/rotation.ts";
 import {
   asInvitation,
   digestOfSecret,
   parseSecret,
   type SetupSecret,
-} from "../../../src/features/setup/secrets/secret.ts";
-import type { SecretRequest } from "../../../src/features/setup/secrets/set-up.ts";
-import { GET_CURRENT, SECRET_VARIABLE } from "../../../src/features/setup/secrets/variables.ts";
+} from "../../../src/features/init/secrets/secret.ts";
+import type { SecretRequest } from "../../../src/features/init/secrets/set-up.ts";
+import { GET_CURRENT, SECRET_VARIABLE } from "../../../src/features/init/secrets/variables.ts";
 import { refused } from "../../../src/types/error.ts";
 import { messageOf } from "../../../src/util/error-reason.ts";
 import { readableError } from "../file-error.ts";
@@ -85,7 +85,7 @@ export async function setUp(
   request: SecretRequest,
   clock: JoinClock & SigningHost,
 ): Promise<SecretMarks> {
-  const { setUpFrom } = await import("../../../src/features/setup/secrets/set-up.ts");
+  const { setUpFrom } = await import("../../../src/features/init/secrets/set-up.ts");
   const { nodeInstaller } = await import("../cli/init-installer.ts");
   await setUpFrom(secret, request, nodeInstaller(), clock, (why) => print(`==> Waiting to join: ${why}\n`));
   if (secret.server === null) print(`==> Joined ${secret.datacenter} as client agent ${request.config.nodeName}.\n`);

@@ -4,7 +4,7 @@ import { dirname, resolve } from "node:path";
 import type { AgentConfig, ConfigResult } from "../../../src/config/agent-config.ts";
 import type { AgentFlags } from "../../../src/config/agent-flags.ts";
 import type { ConfigSource } from "../../../src/config/merge.ts";
-import { FILES } from "../../../src/features/setup/init-files.ts";
+import { FILES } from "../../../src/features/init/init-files.ts";
 import type { Blobs } from "../../../src/platform.ts";
 import { openBlobs } from "../storage/blobs.ts";
 

@@ -9,8 +9,8 @@ import type { AgentFlags } from "../../../src/config/agent-flags.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import type { ConfigSource } from "../../../src/config/merge.ts";
 import { mayBootstrap, NO_BOOTSTRAP } from "../../../src/config/tls-config.ts";
-import { ADOPTING, CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../../src/features/setup/init-files.ts";
-import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../../src/features/setup/secrets/variables.ts";
+import { ADOPTING, CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../../src/features/init/init-files.ts";
+import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../../src/features/init/secrets/variables.ts";
 import { refused } from "../../../src/types/error.ts";
 import { readConfig } from "./files.ts";
 import type { SecretMarks } from "./given-secret.ts";
@@ -152,7 +152,7 @@ function refuseWithoutSettings(config: AgentConfig): void {
 
 /** @throws OperationalError if the invitation is for other servers than those that the agent has joined. */
 async function refuseOtherAuthority(given: string, caFile: string, dataDir: string): Promise<void> {
-  const { isOfAuthority, parseInvitation } = await import("../../../src/features/setup/invitation-text.ts");
+  const { isOfAuthority, parseInvitation } = await import("../../../src/features/init/joining/invitation-text.ts");
   // The agent reports a missing file itself.
   if (!existsSync(caFile)) return;
   if (isOfAuthority(named(parseInvitation, given), knownAuthorities(caFile, dataDir))) return;
@@ -178,8 +178,8 @@ function named<T>(parse: (text: string) => T, given: string): T {
 }
 
 async function join(config: AgentConfig, configDir: string, given: string): Promise<void> {
-  const { initialize } = await import("../../../src/features/setup/init/initialize.ts");
-  const { parseInvitation } = await import("../../../src/features/setup/invitation-text.ts");
+  const { initialize } = await import("../../../src/features/init/machine/initialize.ts");
+  const { parseInvitation } = await import("../../../src/features/init/joining/invitation-text.ts");
   const { nodeInstaller } = await import("../cli/init-installer.ts");
   const request = { config, ports: {}, configDir, invitation: named(parseInvitation, given), followsAddress: true };
   const { datacenter, isServer } = await initialize(request, nodeInstaller(), clock);

@@ -1,6 +1,6 @@
 // Temporary files, and the removal of those that a crash has left. People and other programs keep files in a data
 // directory too, so a name must show that the file is ours. The ending `.tmp` alone does not.
-import { ADOPTING, FILES } from "../../../src/features/setup/init-files.ts";
+import { ADOPTING, FILES } from "../../../src/features/init/init-files.ts";
 import type { FileSystem } from "./file-system.ts";
 
 /** With the ending, it fits the 255 bytes of a file's name. */

@@ -5,7 +5,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { FeaturePart } from "../../http/feature.ts";
 import { PING_PATH } from "../../rpc/servers/ping.ts";
 import { OperationalError } from "../../types/error.ts";
-import { hasLostAddress } from "../setup/own-address.ts";
+import { hasLostAddress } from "../init/own-address.ts";
 
 /** Its value is a `Trouble`. It exists only while that lasts. */
 export const TROUBLE_TAG = "trouble";

@@ -4,7 +4,7 @@ import { type AlertsConfig, withSecrets } from "../../config/alerts.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Feature, FeaturePart } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
-import { receiversInUse } from "../setup/doctor/receivers-in-use.ts";
+import { receiversInUse } from "../doctor/receivers-in-use.ts";
 import type { Alerting } from "./server/alerting.ts";
 
 const loadServer = lazy(() => import("./server/alerting.ts"));

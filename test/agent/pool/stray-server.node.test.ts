@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { CLUSTER_ID_BLOB } from "../../../src/agent/pool/cluster-id.ts";
 import { encode } from "../../../src/codec/value.ts";
-import { rebuildNotice, SUCCESSOR_PATH } from "../../../src/features/setup/rebuild/notice.ts";
+import { rebuildNotice, SUCCESSOR_PATH } from "../../../src/features/rebuild/notice.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
 import { callAction, FORWARD_PATH } from "../../../src/rpc/forward/forward-request.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
-import { examine, found, type } from "../../features/setup/doctor-support.ts";
+import { examine, found, type } from "../../features/doctor/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 

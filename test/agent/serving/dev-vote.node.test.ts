@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { createAgent } from "../../../src/index.ts";
-import { type } from "../../features/setup/doctor-support.ts";
+import { type } from "../../features/doctor/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 

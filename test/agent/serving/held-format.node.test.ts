@@ -7,7 +7,7 @@ import { parseAgentFlags } from "../../../src/config/agent-flags.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { examine } from "../../features/setup/doctor-support.ts";
+import { examine } from "../../features/doctor/doctor-support.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
 import { startTestAgent, testConfig } from "../../support/agent.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";

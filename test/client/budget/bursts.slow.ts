@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { createClient } from "../../../src/client/index.ts";
-import { Machine } from "../../features/setup/machines.ts";
+import { Machine } from "../../features/init/machines.ts";
 import { eventually, eventuallyWorks } from "../../support/eventually.ts";
 import { bundle } from "../../system/client-runtimes/harness.ts";
 import { type RuntimeName, runtimeCommand, RUNTIMES } from "../../system/conformance/agent-process.ts";

@@ -9,7 +9,7 @@ import type { ServiceEntry } from "../../../src/client/types.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
 import { pace } from "../../support/eventually.ts";
 import { bundle } from "../../system/client-runtimes/harness.ts";
-import type { Machine } from "../setup/machines.ts";
+import type { Machine } from "../init/machines.ts";
 
 const GAP_MS = 20;
 /** After a stall, a caller catches up with this many at a time. A burst would pass the agent's limit on connections. */

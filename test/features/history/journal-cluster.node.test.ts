@@ -6,7 +6,7 @@ import type { Journal } from "../../../src/features/history/journal/journal.ts";
 import { aclOn, type Api, manage, newToken, ROOT } from "../../agent/acl/fixture.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { examine, found } from "../setup/doctor-support.ts";
+import { examine, found } from "../doctor/doctor-support.ts";
 
 const api = (node: Node): Api => ({ fetch: (...request) => node.cluster.run(node.fetch(...request)) });
 const clientOf = ({ running }: Node, token = ROOT): Client =>

@@ -8,7 +8,7 @@ import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { runCli } from "../../support/commands.ts";
 import "../../support/environment.ts";
 import { temporaryDir } from "../../support/eventually.ts";
-import { firstServer, Machine } from "../setup/machines.ts";
+import { firstServer, Machine } from "../init/machines.ts";
 
 const page = readFileSync(new URL("../../../docs/plan-apply.md", import.meta.url), "utf8");
 const blocks = (language) =>

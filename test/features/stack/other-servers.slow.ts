@@ -9,7 +9,7 @@ import { bundle, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../../support/eventually.ts";
 import { runtimeCommand, RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
-import { Machine } from "../setup/machines.ts";
+import { Machine } from "../init/machines.ts";
 import { assertProperties, seedsFrom } from "./datacenter.ts";
 
 const token = "7f1d5c7e-0a51-4c0e-9d0b-3f4a6b8c2d10";

@@ -6,7 +6,7 @@ import { createAgent } from "../../../src/index.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import { Sleeper } from "../../runtimes/cloudflare/sleeper.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
-import { type } from "../setup/doctor-support.ts";
+import { type } from "../doctor/doctor-support.ts";
 import { datacenter, SECRET, URL, WITH_SECRET } from "./datacenter.ts";
 
 const PASSING = ["proconsul-urls passing"];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FORWARD_PATH } from "../../../src/rpc/forward/forward-request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { examine, found } from "../../features/setup/doctor-support.ts";
+import { examine, found } from "../../features/doctor/doctor-support.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { readReply, TestRequest } from "../../support/agent.ts";
 import { ask, impatient, LARGE, lookUp, slowServer, storm } from "./support.ts";

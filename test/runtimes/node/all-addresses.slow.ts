@@ -4,7 +4,7 @@ import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
-import { Machine } from "../../features/setup/machines.ts";
+import { Machine } from "../../features/init/machines.ts";
 import { Network, whyNoNetwork } from "../../system/clusters/network.ts";
 import { RUNTIMES, type RuntimeName } from "../../system/conformance/agent-process.ts";
 

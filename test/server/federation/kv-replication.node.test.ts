@@ -6,7 +6,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import type { KVRuleInput } from "../../../src/types/records.ts";
 import { text as decoded } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";
-import { type } from "../../features/setup/doctor-support.ts";
+import { type } from "../../features/doctor/doctor-support.ts";
 import type { TestBody, TestReply } from "../../support/agent.ts";
 import { Cluster, type Node } from "../cluster.ts";
 

@@ -2,7 +2,7 @@
 import type { Bug } from "./bug.ts";
 
 const STORE = "src/state/commands/invitation.ts";
-const FEATURE = "src/features/setup";
+const FEATURE = "src/features/init";
 
 const bug = (name: string, what: string, file: string, find: string, replace: string): Bug => ({
   name,
@@ -15,7 +15,7 @@ const rare = (scenario: string, ...described: Parameters<typeof bug>): Bug => ({
 
 const withRestores = (...described: Parameters<typeof bug>): Bug => ({ ...bug(...described), restores: true });
 
-/** Bugs of src/features/setup and of its commands in the store. */
+/** Bugs of src/features/init and of its commands in the store. */
 export const SETUP_BUGS: readonly Bug[] = [
   bug(
     "uses-counted-before-the-log",
@@ -34,7 +34,7 @@ export const SETUP_BUGS: readonly Bug[] = [
   bug(
     "init-forgets-its-key",
     "a repeated init makes a new key, so its own earlier use shuts it out",
-    `${FEATURE}/init/initialize.ts`,
+    `${FEATURE}/machine/initialize.ts`,
     "const key = isRepeat ?",
     "const key = false ?",
   ),
@@ -49,14 +49,14 @@ export const SETUP_BUGS: readonly Bug[] = [
   bug(
     "renewed-only-when-expired",
     "an agent waits until its certificate has expired",
-    `${FEATURE}/certificate-renewal.ts`,
+    `${FEATURE}/keys/certificate-renewal.ts`,
     "nowMs >= (notBeforeMs + notAfterMs) / 2",
     "nowMs >= notAfterMs",
   ),
   bug(
     "renewal-needs-a-certificate",
     "a client agent whose certificate has expired cannot ask for a new one",
-    `${FEATURE}/certificate-renewal.ts`,
+    `${FEATURE}/keys/certificate-renewal.ts`,
     "      const before = held;",
     "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      const before = held;",
   ),
@@ -64,7 +64,7 @@ export const SETUP_BUGS: readonly Bug[] = [
     "started-with-a-wrong-clock.json",
     "certificate-never-presented",
     "a client agent that started with a wrong clock does not use its certificate once the clock is set",
-    `${FEATURE}/certificate-renewal.ts`,
+    `${FEATURE}/keys/certificate-renewal.ts`,
     "if (!isPresented && isValid(held, platform.wall())) use(held);",
     "",
   ),
@@ -72,7 +72,7 @@ export const SETUP_BUGS: readonly Bug[] = [
     "renewal-with-a-clock-behind.json",
     "future-certificate-taken",
     "a client agent gives up a valid certificate for one that is not valid by its own clock",
-    `${FEATURE}/client-certificate.ts`,
+    `${FEATURE}/keys/client-certificate.ts`,
     "if (!isValid(signed, platform.wall()))",
     "if (false)",
   ),
@@ -80,14 +80,14 @@ export const SETUP_BUGS: readonly Bug[] = [
     "restarted-expired-after-servers-changed.json",
     "new-servers-not-saved",
     "a client agent that starts with an expired certificate knows only the servers of its last renewal",
-    `${FEATURE}/client-certificate.ts`,
+    `${FEATURE}/keys/client-certificate.ts`,
     "      void save();",
     "",
   ),
   bug(
     "renewal-without-token",
     "a server renews a certificate without looking at the token",
-    `${FEATURE}/answer-join-and-renew.ts`,
+    `${FEATURE}/joining/answer-join-and-renew.ts`,
     "    const { route, resolver } = this.#agent;",
     "    if (token) return;\n    const { route, resolver } = this.#agent;",
   ),

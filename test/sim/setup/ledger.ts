@@ -1,5 +1,5 @@
 // Judges invitations, by what the machines were told and by the tokens in the committed log.
-import type { JoinReply } from "../../../src/features/setup/join-and-renew-calls.ts";
+import type { JoinReply } from "../../../src/features/init/joining/join-and-renew-calls.ts";
 import type { StoredToken } from "../../../src/types/acl.ts";
 import type { ShownInvitation } from "../../../src/types/invitation.ts";
 import type { Committed, Reference } from "../check/reference.ts";

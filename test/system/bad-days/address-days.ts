@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Machine } from "../../features/setup/machines.ts";
+import type { Machine } from "../../features/init/machines.ts";
 import type { Day } from "./day.ts";
 import { untilWorks } from "./mishaps.ts";
 import type { Site } from "./site.ts";

@@ -1,6 +1,6 @@
 // The days of troubleshooting.md on which another datacenter does not answer.
 import assert from "node:assert/strict";
-import type { Machine } from "../../features/setup/machines.ts";
+import type { Machine } from "../../features/init/machines.ts";
 import type { Day } from "./day.ts";
 import { neighbour, reloadWith, restartWith, says, untilSays, untilWorks } from "./mishaps.ts";
 import type { Site } from "./site.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { eventually } from "../../support/eventually.ts";
-import type { Machine } from "../../features/setup/machines.ts";
+import type { Machine } from "../../features/init/machines.ts";
 import { type Layout, Site } from "./site.ts";
 
 /** These depend on the machine that runs the test. */

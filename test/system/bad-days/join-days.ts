@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import type { Machine } from "../../features/setup/machines.ts";
+import type { Machine } from "../../features/init/machines.ts";
 import type { Day } from "./day.ts";
 import { byHand, configure, restartWith, says, untilLeader } from "./mishaps.ts";
 import type { Site } from "./site.ts";

@@ -5,7 +5,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import type { Machine } from "../../features/setup/machines.ts";
+import type { Machine } from "../../features/init/machines.ts";
 import type { Day } from "./day.ts";
 import { byHand, configure, damageLog, refuses, typeAdvice, untilLeader } from "./mishaps.ts";
 import type { Site } from "./site.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Machine } from "../../features/setup/machines.ts";
+import type { Machine } from "../../features/init/machines.ts";
 import type { Site } from "./site.ts";
 
 export const says = (machine: Machine, message: RegExp): Promise<void> =>

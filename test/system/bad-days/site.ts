@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { Network } from "../clusters/network.ts";
 import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";
-import { Machine } from "../../features/setup/machines.ts";
+import { Machine } from "../../features/init/machines.ts";
 import { forShell } from "../../../src/util/shell-word.ts";
 import { Receiver } from "./receiver.ts";
 

@@ -9,7 +9,7 @@ import { FrameWriter } from "../../../src/codec/snapshot-frame.ts";
 import { SnapshotDecoder } from "../../../src/server/snapshots/snapshot-store.ts";
 import type { StateStore } from "../../../src/state/store.ts";
 import { FORMAT_VERSIONS } from "../../../src/version.ts";
-import type { Machine } from "../../features/setup/machines.ts";
+import type { Machine } from "../../features/init/machines.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
 import type { Day } from "./day.ts";
 import { byHand, configure, damage, damageLog, refuses, says, stops, typeAdvice, untilLeader } from "./mishaps.ts";

@@ -50,8 +50,8 @@ const TRIED_ELSEWHERE: [keys: string, file: string, word?: string][] = [
   ["connect.ca_config", "system/sidecars/sidecars.slow.ts", "ca_config"],
   ["disable_remote_exec limits.rpc_max_conns_per_client", "runtimes/node/process-settings.slow.ts"],
   ["tls.grpc.use_auto_cert", "runtimes/node/grpc/auto-cert.slow.ts"],
-  ["tls.managed", "features/setup/renewal.slow.ts", "renew"],
-  ["tls.server_dns_names", "features/setup/server-names.test.ts"],
+  ["tls.managed", "features/init/keys/renewal.slow.ts", "renew"],
+  ["tls.server_dns_names", "features/init/keys/server-names.test.ts"],
   ["trusted_network", "system/network/loopback-only.ts"],
   ["witness.token", "runtimes/cloudflare/witness.node.test.ts"],
 ];

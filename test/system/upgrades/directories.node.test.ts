@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { Machine } from "../../features/setup/machines.ts";
+import { Machine } from "../../features/init/machines.ts";
 import { RUNTIMES } from "../../support/process.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { assertDelayKept, assertInUse, assertResultKept, clusterIdAt, recordedData } from "./recorded-data.ts";

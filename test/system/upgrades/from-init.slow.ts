@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { VERSION } from "../../../src/version.ts";
-import { Machine } from "../../features/setup/machines.ts";
+import { Machine } from "../../features/init/machines.ts";
 import { toolFile } from "../../support/built.ts";
 import { pace } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";

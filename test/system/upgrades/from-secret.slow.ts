@@ -1,7 +1,7 @@
 // Repairs in a datacenter from one secret, in the middle of an upgrade from 0.8.0.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Fleet, wipe } from "../../features/setup/secrets/fleet.ts";
+import { Fleet, wipe } from "../../features/init/secrets/fleet.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
 import { releasedTool } from "./released.ts";
 

@@ -1,8 +1,8 @@
 // An invited Worker and its machines leave 0.8.0 in either order.
 // Runner: every change
 import { test } from "node:test";
-import { startEdge } from "../../features/setup/edge.ts";
-import { follows, inviteEdge, started } from "../../features/setup/linked.ts";
+import { startEdge } from "../../features/invited-worker/edge.ts";
+import { follows, inviteEdge, started } from "../../features/invited-worker/linked.ts";
 import { releasedWorker } from "./released-worker.ts";
 
 for (const order of [

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Machine } from "../../features/setup/machines.ts";
+import { Machine } from "../../features/init/machines.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
 import { releasedTool } from "./released.ts";

@@ -4,7 +4,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { count, someOf } from "../../../causes/words.ts";
 import { decode, encode } from "../../../codec/value.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { hasLostAddress } from "../../setup/own-address.ts";
+import { hasLostAddress } from "../../init/own-address.ts";
 import { EXPIRY_TAG, nearExpiryMs } from "../client-certificate.ts";
 import { type Trouble, TROUBLE_TAG } from "../client-trouble.ts";
 import type { OwnTrouble, SharedCause } from "../logic/finding.ts";

@@ -1,7 +1,7 @@
 // What a migration carries over, notices and refuses, apart from its phases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newToken } from "../../../../src/features/setup/machine-tokens.ts";
+import { newToken } from "../../../../src/features/init/tokens/machine-tokens.ts";
 import { TABLE_BY_NAME } from "../../../../src/state/schema.ts";
 import { packEntry } from "../../../../src/features/migration/consul/config-entries.ts";
 import { TYPE } from "../../../../src/features/migration/consul/state-bin-layout.ts";

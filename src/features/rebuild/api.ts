@@ -1,0 +1,11 @@
+// The feature's routes and endpoints.
+import type { Api } from "../../http/feature.ts";
+import { rebuildNotice } from "./notice.ts";
+import { recoveryEndpoints, recoveryRoutes } from "./routes.ts";
+
+/** See `Feature.rest`. */
+export const rebuildApi: Api = {
+  routes: recoveryRoutes,
+  endpoints: recoveryEndpoints,
+  memberActions: [rebuildNotice],
+};
