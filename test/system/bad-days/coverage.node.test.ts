@@ -11,7 +11,7 @@ const OF_A_WORKER = ["The datacenter's memory is full"];
 const TESTED_ELSEWHERE = new Map([
   ["while this server was running", "runtimes/node/storage/moved-data.node.test.ts"],
   ["another cluster counts on this server", "system/clusters/fenced-server.node.test.ts"],
-  ["lost contact with the server", "rpc/silent-server.node.test.ts"],
+  ["lost contact with the server", "rpc/servers/silent-server.node.test.ts"],
   ["the leader has committed nothing", "server/consensus/commit-watchdog.node.test.ts"],
   ["no memory for more large request bodies", "http/body-budget.node.test.ts"],
   ["This restore needs about", "server/snapshots/restore-memory.node.test.ts"],
