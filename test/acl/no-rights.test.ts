@@ -177,6 +177,7 @@ test("no route lets a token without permissions read protected data or change an
     await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });
     const { ID: holder } = (await dc.must("PUT session/create", { Node: "hush", NodeChecks: [], TTL: "1h" })).json();
     await dc.must(`PUT kv/hush?acquire=${holder}`, "hush");
+    for (const method of ["PUT", "DELETE"]) await dc.must(`${method} kv/hush-deleted`);
     await dc.must("PUT config", { Kind: "service-resolver", Name: "hush-old", Redirect: { Service: "hush-gone" } });
     await dc.must("PUT catalog/register-url", {
       ...(BODIES["catalog/register-url"] as object),

@@ -126,6 +126,7 @@ export const WHOLE: Record<string, [reason: string, ...args: unknown[]]> = {
   "history.read": [JOURNAL],
   "history.kept-keys": [JOURNAL],
   "history.availability": [JOURNAL],
+  "history.deletions": [JOURNAL],
   "journal.page": [JOURNAL],
   "journal.since": ["it lists all checks that fail"],
 };

@@ -116,7 +116,7 @@ test("maintenance is no problem, but a service that is wholly in it gets no traf
     await manage(agent, "PUT", "agent/service/maintenance/web?enable=true&reason=deploy");
     await agent.advance(2000);
     const all = await cli(agent, "status");
-    assert.deepEqual(head(all), [0, "No problems"]);
+    assert.deepEqual(head(all), [0, "1 service gets no traffic"]);
     assert.match(all.out, /MAINTENANCE web is in maintenance on its only instance: “deploy”/);
     assert.deepEqual(head(await cli(agent, "status web")), [2, "web: In maintenance"]);
   }));
