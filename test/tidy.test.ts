@@ -496,6 +496,16 @@ test("in runtimes/node, only workarounds.ts asks which runtime runs it", () => {
   assert.deepEqual(found, [], "name the defect in runtimes/node/workarounds.ts, and ask for that fact");
 });
 
+test("only host/traits.ts asks what kind of host a platform is", () => {
+  // To build a part on such a member, take it out first: `const { tables } = platform`.
+  const asks = /\b(?:platform|timers)\.(?:tables|alarmAt|anchor|memory) [!=]== undefined/;
+  assert.deepEqual(
+    sourcesIn("src").filter((path) => asks.test(read(path))),
+    [],
+    "ask traitsOf(platform) for the trait that you mean",
+  );
+});
+
 interface PackageFile {
   version: string;
   exports: Record<string, unknown>;

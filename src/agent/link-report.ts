@@ -1,5 +1,6 @@
 // Tells operators what an agent has measured of its links to servers: in the log, in metrics, and through `doctor`.
 // Only callers measure, and a server does not call client agents, so nothing here grows with their number.
+import { traitsOf } from "../host/traits.ts";
 import type { RateMeter } from "../rpc/link/rate-meter.ts";
 import type { Peer } from "../rpc/wire/peer-calls.ts";
 import { PING_PATH, STARVED } from "../rpc/servers/ping.ts";
@@ -75,8 +76,8 @@ export class LinkReport {
   get isStarved(): boolean {
     const { instruments, timers, platform } = this.#agent;
     const periodMs = Math.min(STALLS_PERIOD_MS, timers.now - this.#startedMs);
-    // A Worker's timers wait while it sleeps.
-    return platform.alarmAt === undefined && instruments.stalls.at(timers.now).totalMs > STARVED_SHARE * periodMs;
+    // Timers wait while an agent sleeps, which is no stall.
+    return !traitsOf(platform).sleeps && instruments.stalls.at(timers.now).totalMs > STARVED_SHARE * periodMs;
   }
 
   /** Describes the link to an address if it is slow. Otherwise null. */

@@ -25,7 +25,7 @@ export interface WorkOwner {
   onGone?: ((gone: () => void) => () => void) | undefined;
 }
 
-type TurnTimers = Pick<Timers, "after" | "now"> & Partial<Pick<Timers, "memory">>;
+type TurnTimers = Pick<Timers, "after" | "now" | "traits">;
 
 const schedulers = new WeakMap<Timers, TurnScheduler>();
 
@@ -74,19 +74,19 @@ export class TurnScheduler {
     this.#timers = timers;
     this.rowsMax = rowsMax;
     this.rowsAtOnce = Math.ceil(rowsMax * AT_ONCE_SHARE);
-    const isShort = timers.memory !== undefined;
+    const { runningLists, runningBodies, heldBodies, heldStreams } = timers.traits.limits;
     const refusal = "Too many long lists are being sent by this agent: try again";
     this.reads = new WorkPlaces({
-      running: isShort ? [1, 1] : [8, 4],
+      running: runningLists,
       held: [1024, 512],
       refusal: "Too many large reads are waiting at this server: try again",
     });
     this.bodies = new WorkPlaces({
-      running: isShort ? [2, 2] : [8, 4],
-      held: isShort ? [12, 10] : [Infinity, Infinity],
+      running: runningBodies,
+      held: heldBodies,
       refusal,
     });
-    this.streams = new WorkPlaces({ running: [Infinity, Infinity], held: isShort ? [32, 24] : [256, 128], refusal });
+    this.streams = new WorkPlaces({ running: [Infinity, Infinity], held: heldStreams, refusal });
   }
 
   /** Does the work, starting in the next turn. If the client goes away, the work stops and nothing is settled. */

@@ -16,7 +16,8 @@ export class StoredTimes {
 
   /** Opens the times of one kind. Returns null on platforms without tables, where agents never sleep. */
   static of(platform: Clocks, kind: string): StoredTimes | null {
-    return platform.tables === undefined ? null : new StoredTimes(platform, platform.tables.table(kind));
+    const { tables } = platform;
+    return tables === undefined ? null : new StoredTimes(platform, tables.table(kind));
   }
 
   /** Returns monotonic milliseconds. An old time may lie before the clock's start. */

@@ -3,6 +3,7 @@
 import type { Platform } from "../platform.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 import { StallAwareDeadline } from "../util/stall-aware-deadline.ts";
+import { type HostTraits, traitsOf } from "./traits.ts";
 
 /** Long work waits at most this long for new connections, so that it goes on in a flood of them. */
 const ARRIVALS_MS_MAX = 20;
@@ -37,6 +38,8 @@ class PendingTimer implements Timer {
 export class Timers {
   /** The platform's `turnRows`, for `long-work-turns.ts`. */
   readonly turnRows: number | undefined;
+  /** The platform's traits, for those who have only the timers. */
+  readonly traits: HostTraits;
   /** The platform's `memory`, `memoryBytes` and `cacheBytes`, for those who have only the timers. */
   readonly memory: Platform["memory"];
   readonly memoryBytes: Platform["memoryBytes"];
@@ -56,6 +59,7 @@ export class Timers {
     >,
   ) {
     this.#platform = platform;
+    this.traits = traitsOf(platform);
     this.turnRows = platform.turnRows;
     this.memory = platform.memory;
     this.memoryBytes = platform.memoryBytes;
@@ -97,7 +101,7 @@ export class Timers {
    * @param watchMs as in `StallAwareDeadline`.
    */
   afterExcludingStalls(limitMs: number, fire: () => void, lasting = false, watchMs: number = limitMs): Timer {
-    if (this.#platform.alarmAt !== undefined) return this.after(limitMs, fire, lasting);
+    if (this.traits.sleeps) return this.after(limitMs, fire, lasting);
     const deadline = new StallAwareDeadline(this.now, limitMs, watchMs);
     const timer = new PendingTimer(deadline.at, fire);
     timer.deadline = deadline;
@@ -147,7 +151,7 @@ export class Timers {
   at(at: number, fire: () => void, lasting = false): Timer {
     const timer = new PendingTimer(at, fire);
     timer.entry = this.#heap.push(at, timer);
-    if (lasting && this.#platform.alarmAt !== undefined) {
+    if (lasting && this.traits.sleeps) {
       timer.lasting = this.#lasting.push(at, timer);
       this.setAlarm();
     }

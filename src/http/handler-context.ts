@@ -61,9 +61,7 @@ export type HandlerAgent = Pick<
   Agent,
   "config" | "datacenter" | "defaultQuery" | "endpoints" | "log" | "random" | "route" | "timers"
 > & {
-  readonly platform: Pick<Platform, "gzip" | "gzipStreams" | "host" | "anchor" | "random"> & {
-    readonly tables?: unknown;
-  };
+  readonly platform: Pick<Platform, "gzip" | "gzipStreams" | "host" | "random">;
 };
 
 /** The header of a reply from which ACLs have removed something. */

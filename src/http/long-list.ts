@@ -44,7 +44,7 @@ export interface ListRequest {
 
 /** Where memory is short, a few large records must count as a long list too. */
 const worthIn = ({ agent }: ListRequest): typeof rowWorth =>
-  agent.timers.memory === undefined ? rowWorth : measuredWorth;
+  agent.timers.traits.isShortOfMemory ? measuredWorth : rowWorth;
 
 /**
  * Replies with a value that no other request shares.
@@ -60,7 +60,8 @@ export function listReply<R>(
   const list = LongList.of(value, encoding, asked);
   if (list === null) return encoding.encode(value, []);
   // Where memory is short, a whole body can be refused.
-  if (list.isHuge || (isWritten && asked.agent.timers.memory !== undefined)) return list.streamed([], list, isWritten);
+  if (list.isHuge || (isWritten && asked.agent.timers.traits.isShortOfMemory))
+    return list.streamed([], list, isWritten);
   return andThen(list.whole(new Map()), (ready) => ready.encode(value, []));
 }
 
@@ -163,7 +164,7 @@ export class LongList {
   /** Where memory is short, keys are copies from storage, and a page takes room beside its text. */
   get #size(): number {
     const rows = this.#rows;
-    if (this.#asked.agent.timers.memory === undefined) return Math.ceil(rows.length / ROWS_A_PLACE);
+    if (!this.#asked.agent.timers.traits.isShortOfMemory) return Math.ceil(rows.length / ROWS_A_PLACE);
     const isCopy = rows.some((row) => "Value" in Object(row) || "KV" in Object(row));
     const kib = isCopy ? rowsWorth(rows, 0, Infinity).worth : rows.length / 8;
     return Math.ceil(kib / PLACE_KIB) + (this.#rest === undefined ? 0 : 1);

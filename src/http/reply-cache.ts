@@ -1,6 +1,7 @@
 // Whole replies to GET requests, reused until their data changes. With ACLs on, each token has its own cache entries.
 // The entries of different tokens share one reply if nothing in it is hidden from them.
 import type { Agent } from "../agent/agent.ts";
+import { traitsOf } from "../host/traits.ts";
 import type { Consistency, SharedRead } from "../rpc/answer.ts";
 import { cacheShare } from "../util/memory-budget.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
@@ -37,7 +38,7 @@ export class HttpReplyCache {
   constructor(agent: Pick<Agent, "gate" | "tokens" | "platform">) {
     const bytesMax = cacheShare(agent.platform, "replies");
     // On storage, an entry may be all that keeps the rows behind its reply in memory.
-    const [copies, entryBytes] = agent.platform.memory === undefined ? [1, ENTRY_BYTES] : [2, 16 * ENTRY_BYTES];
+    const [copies, entryBytes] = traitsOf(agent.platform).isShortOfMemory ? [2, 16 * ENTRY_BYTES] : [1, ENTRY_BYTES];
     const bytesMin = Math.ceil(bytesMax / KEPT_REPLIES_MAX);
     this.#bytesOf = (reply) => Math.max(bytesMin, entryBytes + copies * bodyLength(reply));
     this.#replies = new TwoGenerationCache(bytesMax, undefined, ({ bytes }) => bytes);

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TurnScheduler } from "../../src/host/long-work-turns.ts";
+import { traitsOf } from "../../src/host/traits.ts";
 import { finish, SharedWork, sorted } from "../../src/util/interruptible-work.ts";
 
 function setUp(rowsMax = 100) {
-  const timers = { now: 0, due: [], after: (_ms, fire) => timers.due.push(fire) };
+  const timers = { traits: traitsOf({}), now: 0, due: [], after: (_ms, fire) => timers.due.push(fire) };
   const done = {};
   function* work(name, rows, msARow = 0) {
     for (let row = 0; row < rows; row++) {

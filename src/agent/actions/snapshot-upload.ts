@@ -3,6 +3,7 @@
 import { toWrite } from "../../acl/rights.ts";
 import { ownTurn } from "../../host/async-turns.ts";
 import type { Timer } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { BlobWriter } from "../../platform.ts";
 import { unknownEndpoint } from "../../rpc/forward/forward-request.ts";
 import { malformedCall } from "../../rpc/errors.ts";
@@ -57,7 +58,7 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
   async run(agent, { id, offset, step, access = "", isDryRun, isForced, isFile }, origin) {
     const { serverRole, timers, platform } = agent;
     const { blobs } = platform;
-    if (platform.tables !== undefined) throw unknownEndpoint(snapshotUpload.name);
+    if (traitsOf(platform).storesRows) throw unknownEndpoint(snapshotUpload.name);
     if (typeof id !== "string" || !/^[0-9a-f]{32}$/.test(id)) throw malformedCall();
     const name = STAGED_PREFIX + id;
     const open = uploads.getOrInsertComputed(agent, () => new Map());

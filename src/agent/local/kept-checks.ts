@@ -31,7 +31,8 @@ export class KeptChecks {
 
   /** Returns null on platforms without tables, where agents never sleep. */
   static of(platform: Means): KeptChecks | null {
-    return platform.tables === undefined ? null : new KeptChecks(platform, platform.tables);
+    const { tables } = platform;
+    return tables === undefined ? null : new KeptChecks(platform, tables);
   }
 
   /** Returns the states of these checks, and deletes those of any others. */

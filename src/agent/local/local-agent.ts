@@ -4,6 +4,7 @@ import { maintenanceId } from "../../types/maintenance.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { ParsedCheck, ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import type { Timers } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { TableStorage } from "../../platform.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Route } from "../../rpc/route/route.ts";
@@ -119,7 +120,7 @@ export class LocalAgent {
 
   /** An agent that sleeps forgets whatever it has not saved, so it cannot save a change later. */
   get #sleeps(): boolean {
-    return this.#options.platform.tables !== undefined;
+    return traitsOf(this.#options.platform).sleeps;
   }
 
   /** The sync with the catalog that is in progress, or null. */
@@ -151,8 +152,9 @@ export class LocalAgent {
       this.#antiEntropy?.tokenChanged();
       this.onDemand?.look();
     });
-    if (platform.tables === undefined || !server || this.#persistence === null) return this.#open(timers);
-    this.onDemand = this.#loadOnDemand(platform.tables, server);
+    const { tables } = platform;
+    if (tables === undefined || !server || this.#persistence === null) return this.#open(timers);
+    this.onDemand = this.#loadOnDemand(tables, server);
     await this.onDemand.start();
   }
 

@@ -33,6 +33,7 @@ import {
 import type { PendingRemovals } from "./pending-removals.ts";
 import { blobsIn } from "./read-folder.ts";
 import { blobPath } from "../../host/blob-path.ts";
+import { traitsOf } from "../../host/traits.ts";
 
 /** Dependencies of `LocalPersistence`. */
 export interface LocalPersistenceOptions {
@@ -268,8 +269,8 @@ export class LocalPersistence {
 
   #rememberState({ check, spec, source }: LocalCheck): void {
     const { CheckID, Status, Output } = check;
-    // An agent that sleeps has all states in kept-checks.ts. One that an earlier version saved here is outdated now.
-    if (this.#platform.tables !== undefined) return this.#forget("checks/state/", CheckID);
+    // With tables, kept-checks.ts has all states. One that an earlier version saved here is outdated now.
+    if (traitsOf(this.#platform).storesRows) return this.#forget("checks/state/", CheckID);
     // The state of a TTL check is persisted by `renewed`, with an expiry.
     if (spec?.kind === "ttl") {
       // If the wall clock is set back, the last renewal would seem fresh, and a dead instance would pass again.

@@ -82,8 +82,9 @@ export class RemoteChecks {
   constructor(options: RemoteChecksOptions) {
     this.#options = options;
     const { platform } = options;
-    if (platform.tables === undefined) throw new TypeError("checkers need tables that survive hibernation");
-    this.#table = platform.tables.table(TABLE);
+    const { tables } = platform;
+    if (tables === undefined) throw new TypeError("checkers need tables that survive hibernation");
+    this.#table = tables.table(TABLE);
     this.#times = StoredTimes.of(platform, "remote-checks-times") as StoredTimes;
     for (const [id, bytes] of this.#table.rows(null, null)) this.#take(id, JSON.parse(text(bytes)) as Row);
     for (const [name] of this.#times.entries()) if (name !== POLL) this.#failures.set(name, 1);

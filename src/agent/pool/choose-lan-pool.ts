@@ -69,12 +69,13 @@ export class LanPools {
     };
     this.spoke =
       config.hubUrl === "" ? null : needs().spoke({ ...given, ...hubConnection(config, platform), attached });
+    const { anchor } = platform;
     this.hub =
-      platform.anchor === undefined
+      anchor === undefined
         ? null
         : new HubPool({
             ...given,
-            hub: platform.anchor,
+            hub: anchor,
             blobs: platform.blobs,
             nodes,
             log: logs.logger(`${module}.lan`),

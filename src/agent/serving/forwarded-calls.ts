@@ -1,4 +1,5 @@
 // A server's answers to the requests that other agents forward, on its own port and behind its gateway.
+import { traitsOf } from "../../host/traits.ts";
 import { OpenAnswers } from "../../rpc/forward/forward-in-pages.ts";
 import type { CallServer } from "../../rpc/forward/received-call.ts";
 import { serveCalls } from "../../rpc/forward/serve-forwarded.ts";
@@ -50,7 +51,7 @@ export function serveForwarded(agent: CalledAgent, server: Server): void {
   };
   serveCalls(network.dispatcher, { ...host, isServer: (id) => server.group.servers.some((each) => each.id === id) });
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);
-  const others = platform.tables === undefined ? { client: network.client, servers } : undefined;
+  const others = traitsOf(platform).isOnlyServer ? undefined : { client: network.client, servers };
   for (const [caller, dispatcher] of Object.entries(network.behindGateway)) {
     const admits: CallServer["admits"] = (request) => {
       if (caller !== "unchecked") gateway.guard?.check(request, caller === "writer");

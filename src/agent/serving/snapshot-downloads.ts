@@ -2,6 +2,7 @@
 // gets a random id and pulls the snapshot in parts. Only an authorized request learns the id.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Platform } from "../../platform.ts";
 import type { Callee } from "../../rpc/action.ts";
 import { SNAPSHOT_PART_PATH } from "../../rpc/forward/forward-request.ts";
@@ -87,14 +88,14 @@ export class SnapshotDownloads {
     const { state } = server;
     const { point, chunks } = server.snapshot();
     const staged: StagedSnapshot = await stageSnapshot({
-      blobs: platform.tables === undefined ? null : platform.blobs,
+      blobs: traitsOf(platform).storesRows ? platform.blobs : null,
       id: uuid(platform.random(16)),
       wallMs: platform.wall(),
       point,
       chunks,
     });
     // A view of stored tables does not survive a restore.
-    if (platform.tables !== undefined && server.state !== state) {
+    if (traitsOf(platform).storesRows && server.state !== state) {
       await staged.discard();
       throw new OperationalError("refused", "a restore replaced the state while it was being saved: try again");
     }

@@ -4,6 +4,7 @@
 // https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { TelemetryConfig } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Platform } from "../../platform.ts";
 import {
   Counter,
@@ -215,7 +216,7 @@ export class Metrics implements Meter {
       if (figures.count > 0 && this.#isAllowed(one.name)) series.push({ series: one, figures });
     }
     const startMs = this.#startMs;
-    if (this.#options.platform.tables === undefined) return { startMs, gauges: this.readGauges(), series };
+    if (!traitsOf(this.#options.platform).billsRows) return { startMs, gauges: this.readGauges(), series };
     // The gauges of a stored state read rows, which are billed. So they wait until somebody looks.
     const read = (): GaugeReading[] => this.readGauges();
     return {

@@ -6,6 +6,7 @@ import type { AgentMember } from "../../client/types.ts";
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Peers } from "../../platform.ts";
 import { DatacenterRouter, type RouterOptions, type KnownDatacenter } from "../../rpc/route/datacenter-router.ts";
 import type { KnownServer } from "../../rpc/servers/datacenter-servers.ts";
@@ -86,7 +87,7 @@ export class Wan {
     this.#pool = config.gossipWan === null || ways === null ? null : this.#makePool(ways);
     this.#gateways = new Gateways({
       datacenters: config.remoteDatacenters,
-      isSleeper: platform.alarmAt !== undefined,
+      isSleeper: traitsOf(platform).sleeps,
       client,
       timers,
       random,
@@ -94,8 +95,7 @@ export class Wan {
       now: () => platform.now(),
       changed: () => this.changed(),
     });
-    this.#reconnect =
-      platform.alarmAt === undefined ? null : new ReconnectWait(timers, platform.blobs, () => this.others());
+    this.#reconnect = traitsOf(platform).sleeps ? new ReconnectWait(timers, platform.blobs, () => this.others()) : null;
     this.router = new DatacenterRouter({
       datacenter: config.datacenter,
       client,
@@ -274,7 +274,7 @@ export class Wan {
   /** Reports whether this agent hibernates when idle, or the given datacenter is configured to. */
   sleeps(datacenter: string): boolean {
     return (
-      this.#options.platform.alarmAt !== undefined ||
+      traitsOf(this.#options.platform).sleeps ||
       this.#gateways.sleeps(datacenter) ||
       this.more().some(({ name }) => name === datacenter)
     );

@@ -4,6 +4,7 @@ import type { AgentAction } from "../../agent/actions/action.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { STALLS_PERIOD_MS } from "../../agent/telemetry/agent-metrics.ts";
 import type { AgentPace, Pace } from "../../doctor/facts.ts";
+import { traitsOf } from "../../host/traits.ts";
 import { callAction } from "../../rpc/forward/forward-request.ts";
 import { newRequest } from "../../rpc/request.ts";
 import { fullCodeOf, OperationalError } from "../../types/error.ts";
@@ -16,7 +17,7 @@ function ownPace({ links, instruments, role, platform }: Agent): Pace {
   const full = role.server?.keyRefusals.recent;
   if (full) pace.FullKeys = full;
   // A Worker's timers wait while it sleeps, and it has no disk.
-  if (platform.alarmAt !== undefined) return pace;
+  if (traitsOf(platform).sleeps) return pace;
   const stalls = instruments.stalls.at(platform.now());
   pace.Stalls = {
     PeriodMs: STALLS_PERIOD_MS,

@@ -31,6 +31,7 @@ import { reachOf } from "./probe-servers.ts";
 import { settingsOf } from "./server-settings.ts";
 import { followers } from "../init/keys/followers.ts";
 import { loadIfItFits } from "../../agent/actions/unloaded-removal.ts";
+import { traitsOf } from "../../host/traits.ts";
 
 /** An agent that is cut off would wait for a server much longer. */
 const RESOLVE_MS = 3000;
@@ -130,7 +131,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
   async run(agent, _args, { token }) {
     const { config, platform, tokens } = agent;
     const { host } = platform;
-    const isWorker = platform.tables !== undefined;
+    const { isHosted } = traitsOf(platform);
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
     const [
       own,
@@ -175,7 +176,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const Emptied = config.server ? agent.serverRole.forming.directory.emptied : null;
     const LockOut = followers.get(agent)?.facts();
     // A Worker's settings are not its owner's words.
-    const idle = isWorker ? [] : idleSettingWarnings(config);
+    const idle = isHosted ? [] : idleSettingWarnings(config);
     const { pendingProtections } = agent;
     return {
       Node: config.nodeName,
@@ -186,10 +187,10 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       TimeMs: platform.wall(),
       StartedMs: agent.startedWallMs,
       Managed: config.tls.isManaged,
-      ...(!isWorker && isLoopbackOnly(config, agent.encryption.enabled, agent.reloaded) && { LoopbackOnly: true }),
-      OnWorkers: isWorker || config.hubUrl !== "",
+      ...(!isHosted && isLoopbackOnly(config, agent.encryption.enabled, agent.reloaded) && { LoopbackOnly: true }),
+      OnWorkers: isHosted || config.hubUrl !== "",
       ...(platform.weakSecrets && { WeakSecrets: [...platform.weakSecrets] }),
-      Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
+      Exposure: isHosted ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
       ...(idle.length > 0 && { IdleSettings: idle }),
       ...(pendingProtections.length > 0 && { PendingProtections: pendingProtections }),
       Tokens: { Agent: own, DNS: dns },

@@ -1,6 +1,7 @@
 // Connects a server to its journal, to the reads of it, and to the transfer of its files. A client agent never loads
 // this.
 import type { Agent } from "../../agent/agent.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Peer } from "../../rpc/wire/peer-calls.ts";
 import type { JournalHost } from "./journal/host.ts";
 import { Journal } from "./journal/journal.ts";
@@ -22,9 +23,8 @@ export function attachJournal({ config, platform, timers, logs, network, server,
     () => server.state,
     () => transfer,
   );
-  // A store on table storage has no other servers.
   const transfer =
-    journal.isOn && platform.tables === undefined
+    journal.isOn && !traitsOf(platform).isOnlyServer
       ? new JournalTransfer({ ...host, client: network.client, peers, index: () => server.state.lastIndex }, journal)
       : null;
   const reads = new PastReads(host, server, journal);

@@ -1,6 +1,7 @@
 // The data of a service mesh: configuration entries, intentions, discovery chains, gateways and virtual IPs.
 // See DESIGN.md.
 import { endpointsIn } from "../../endpoint/endpoint-list.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Feature } from "../../http/feature.ts";
 import { NO_GATEWAYS } from "../../types/no-gateways.ts";
 import { lazy } from "../../util/lazy.ts";
@@ -28,8 +29,8 @@ export const mesh: Feature = {
       if (change.type === "service-set" && change.record.service.Kind.endsWith("-gateway"))
         agent.log.warn(`no proxy runs for a service, because ${NO_GATEWAYS}`, { service: change.id });
     });
-    // An agent that sleeps has no gRPC port, and so no sidecars.
-    const exposed = agent.platform.tables === undefined ? new ExposedChecks(agent) : null;
+    // A hosted agent has no gRPC port, and so no sidecars.
+    const exposed = traitsOf(agent.platform).isHosted ? null : new ExposedChecks(agent);
     const part = exposed && { stop: () => exposed.stop() };
     if (server === null || config.configEntries.length === 0) return part;
     const { bootstrapEntries, writeBootstrapEntries } = await loadBootstrap();

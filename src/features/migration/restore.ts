@@ -1,5 +1,6 @@
 // Restores a snapshot that Consul wrote.
 import type { Agent } from "../../agent/agent.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Origin } from "../../rpc/request.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
 import { checkRoom, isTight } from "../../server/snapshots/restore-memory.ts";
@@ -14,7 +15,7 @@ export async function restoreConsulState(
   options: RestoreOptions = {},
 ): Promise<Restored> {
   const { serverRole, log, platform, timers } = agent;
-  if (platform.tables !== undefined) checkConsulSize(state.length);
+  if (traitsOf(platform).storesRows) checkConsulSize(state.length);
   // A tiny key of Consul takes more than `isTight` expects.
   if (options.isForced !== true && isTight(platform.host, 2 * state.length))
     checkRoom(platform.host, { bytes: await conversionBytes(timers, state) });

@@ -1,6 +1,7 @@
 // URLs that belong to the datacenter, and that its leader checks. See DESIGN.md.
 import type { Agent } from "../../agent/agent.ts";
 import { healthOf } from "../../agent/local/local-api-replies.ts";
+import { traitsOf } from "../../host/traits.ts";
 import { isMaintenanceId } from "../../types/maintenance.ts";
 import type { Feature, FeaturePart } from "../../http/feature.ts";
 import type { Context } from "../../http/handler-context.ts";
@@ -36,21 +37,21 @@ export const urls: Feature = {
       summary: "Registers a service whose HTTP checks the servers run, or replies 409 if they cannot; not in Consul",
       handle(c) {
         const agent = c.agent as Agent;
-        if (!sleeps(agent)) return registerUrl(agent, c, false);
+        if (!isOnlyServer(agent)) return registerUrl(agent, c, false);
         throw new OperationalError("conflict", "A Worker's own agent checks its URLs. Register the URL with the agent");
       },
     },
   ],
   endpoints: [urlRegister, appUrlRegister, urlLookup],
   attach(agent) {
-    if (sleeps(agent)) return onWorker(agent);
+    if (isOnlyServer(agent)) return onWorker(agent);
     agent.role.server?.add(leading(agent));
     return onAgent(agent);
   },
 };
 
 /** Such an agent is its whole datacenter, so what it holds outlives everything already. */
-const sleeps = ({ platform }: Agent): boolean => platform.tables !== undefined;
+const isOnlyServer = ({ platform }: Agent): boolean => traitsOf(platform).isOnlyServer;
 
 function onWorker(agent: Agent): FeaturePart {
   agent.local.ownRight = rightToUrls(agent);

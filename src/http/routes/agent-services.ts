@@ -87,8 +87,8 @@ export const agentServiceRoutes: readonly RouteRow[] = [
 async function register(c: Context): Promise<Reply> {
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
   const given = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
-  const isWorker = c.agent.platform.anchor !== undefined;
-  const [definition, warning] = isWorker ? withSenderAddress(given, c.request.remoteAddress) : [given, ""];
+  const { isHub } = c.agent.timers.traits;
+  const [definition, warning] = isHub ? withSenderAddress(given, c.request.remoteAddress) : [given, ""];
   // As in Consul, only these two values turn the option on.
   const replace = ["", "true"].includes(c.query.get("replace-existing-checks") ?? "false");
   const ifNotes = c.query.get("if-notes") ?? undefined;
@@ -148,6 +148,6 @@ async function healthByName(c: Context): Promise<Reply> {
 
 /** The reply may go to a caller without rights, so it has only the end of the node's ID. */
 function agentHeaders({ agent, query }: Context): string[] {
-  if (agent.platform.anchor !== undefined) return [];
+  if (agent.timers.traits.isHub) return [];
   return [AGENT_HEADER, agent.config.nodeId.slice(-8), ...(query.has("reconnect") ? ["Connection", "close"] : [])];
 }

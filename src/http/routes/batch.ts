@@ -17,7 +17,7 @@ export const batchRoutes: readonly RouteRow[] = [
         await batchAnswers(
           (name) => c.query.all(name),
           (target) => c.api.handle(readOf(c, target)),
-          c.agent.timers.memory !== undefined && (c.datacenter || c.agent.datacenter) === c.agent.datacenter,
+          c.agent.timers.traits.isShortOfMemory && (c.datacenter || c.agent.datacenter) === c.agent.datacenter,
         ),
       ),
   },

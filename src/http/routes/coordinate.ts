@@ -48,7 +48,7 @@ const ofNode = jsonEncoding<readonly NodeCoordinate[]>("coordinates", stringifyJ
 function ifEnabled(handle: RouteRow["handle"]): RouteRow["handle"] {
   return (c) => {
     // A hub never measures its own coordinate, but it serves those that others have stored.
-    if (c.agent.config.disableCoordinates && c.agent.platform.anchor === undefined)
+    if (c.agent.config.disableCoordinates && !c.agent.timers.traits.isHub)
       throw new OperationalError("refused", "Coordinate support disabled", { status: 401 });
     return handle(c);
   };

@@ -108,9 +108,9 @@ async function restore(c: Context, choice: Choice | null): Promise<Reply> {
   await c.act(snapshotMayRestore, null);
   const restoreFile = async (file: Chunks): Promise<Reply> => {
     try {
-      const report = await (c.agent.platform.tables === undefined
-        ? restoreOnMachine(c, file, choice)
-        : inOneCall(c, await stateForTables(c, file), choice));
+      const report = await (c.agent.timers.traits.storesRows
+        ? inOneCall(c, await stateForTables(c, file), choice)
+        : restoreOnMachine(c, file, choice));
       return report ? c.reply(report) : emptyReply();
     } catch (error) {
       if (!(error instanceof OperationalError) || error.code !== "invalid-request") throw error;

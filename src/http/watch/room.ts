@@ -8,7 +8,6 @@ import { listIn } from "../../util/list-in-answer.ts";
 import type { HandlerAgent } from "../handler-context.ts";
 import { PART_CHARS } from "./feed.ts";
 
-const MIB = 1024 * 1024;
 /** About what an idle watch of a key takes at a server. `node --expose-gc bench/compact-watches.ts` measures it. */
 const WATCH_BYTES = 8 * 1024;
 const WATCHES_MAX = 32_768;
@@ -99,7 +98,7 @@ export class CapacityGate {
 
 /** The room, in bytes, for the answers that one stream's reader has not taken yet. */
 export const answerRoom = ({ timers }: HandlerAgent): CapacityGate =>
-  new CapacityGate(timers.memory === undefined ? 4 * MIB : MIB / 2);
+  new CapacityGate(timers.traits.limits.unreadBytes);
 
 /**
  * Passes an answer on if there is room for it. Otherwise it is dropped, and read again when there is. The watch must

@@ -117,7 +117,7 @@ export function followList<A, R>(
       read: { value },
     },
   }: Answer<R>): void => {
-    if (shape !== "rows" || c.agent.timers.memory === undefined) return;
+    if (shape !== "rows" || !c.agent.timers.traits.isShortOfMemory) return;
     requireRoom(c, value, value instanceof Map ? [...value] : Array.isArray(value) ? value : null);
   };
   /** Compares an answer with an older one, and remembers it as sent. */

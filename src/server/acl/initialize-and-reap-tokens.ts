@@ -6,6 +6,7 @@ import { ANONYMOUS_SECRET_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts"
 import { secretHash } from "../../acl/hash.ts";
 import { managementToken } from "../../acl/new-token.ts";
 import type { Timer } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
@@ -100,8 +101,8 @@ export class AclDuties implements ServerPart {
     if (!changes.some(({ table }) => table === "aclTokens")) return;
     if (this.#isActive) this.#next();
     const { server, log, platform } = this.#host;
-    // A Worker deletes that token itself, to rotate it.
-    if (platform.tables !== undefined) return;
+    // A hosted agent takes that token from the platform's secret, and deletes it itself when the secret changes.
+    if (traitsOf(platform).isHosted) return;
     const secret = this.#managementSecret;
     const isIt = (change: Change): boolean =>
       change.table === "aclTokens" && change.after === null && change.before?.SecretID === secret;
@@ -141,7 +142,7 @@ export class AclDuties implements ServerPart {
   get #initialHash(): string {
     const { acl, platform } = this.#host;
     const secret = acl.tokens.initialManagement;
-    return secret === "" || this.createsManagementOnce || platform.tables !== undefined ? "" : secretHash(secret);
+    return secret === "" || this.createsManagementOnce || traitsOf(platform).isHosted ? "" : secretHash(secret);
   }
 
   get #isInitialDeleted(): boolean {

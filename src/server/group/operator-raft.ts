@@ -1,5 +1,6 @@
 // The operator's view of the Raft group: its servers, their health and membership changes.
 import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { ConfigurationChange, GroupServer as RaftServer } from "../../raft/types.ts";
 import { isVoter, isWitness } from "../../raft/configuration.ts";
 import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
@@ -56,7 +57,7 @@ export class RaftMembers implements ServerGroup, ServerPart {
       member: (id) => host.member(id),
       diverged: (id) => this.stateCheck.diverged.has(id),
       diskFull: () => this.isDiskFull,
-      sleeps: () => host.platform.alarmAt !== undefined,
+      sleeps: () => traitsOf(host.platform).sleeps,
       looked: (health) => void this.#care(health),
     });
     const withState = (): readonly RaftServer[] => this.servers.filter(({ witness }) => witness !== true);

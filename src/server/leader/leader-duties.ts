@@ -2,6 +2,7 @@
 // reaping and waiting coordinates. It tracks the store's changes and is cleared when leadership is lost.
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Platform } from "../../platform.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
@@ -84,7 +85,7 @@ export class LeaderDuties implements ServerPart {
       tombstones: () => server.state.tombstones(),
       reap: (index, limit) => server.write({ type: "tombstone.reap", index, limit }),
     });
-    const clocks = { timers: host.timers, sleeps: platform.tables !== undefined, wall: () => platform.wall() };
+    const clocks = { timers: host.timers, sleeps: traitsOf(platform).sleeps, wall: () => platform.wall() };
     this.#resultSweeper = new ExpirySweeper({
       ...clocks,
       firstDeadlineMs: () => server.state.firstResultDeadlineMs,

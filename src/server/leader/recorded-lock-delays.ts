@@ -1,6 +1,7 @@
 // Enforces the lock delays that the store records from format 6, and writes checkpoints of what is left of them, as
 // etcd does for leases. See "Lock delays" in state/DESIGN.md.
 import type { Timers } from "../../host/timers.ts";
+import { traitsOf } from "../../host/traits.ts";
 import type { Platform } from "../../platform.ts";
 import type { Command } from "../../state/command.ts";
 import { LOCK_DELAY_MAX_MS } from "../../state/lock-delay-rules.ts";
@@ -33,7 +34,7 @@ export class RecordedLockDelays {
     timers: Timers,
     write: (command: Command) => Promise<unknown>,
   ) {
-    this.#sleeps = platform.tables !== undefined;
+    this.#sleeps = traitsOf(platform).sleeps;
     this.#platform = platform;
     this.#write = write;
     this.#sweeper = new ExpirySweeper({

@@ -3,6 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { RoundClock } from "../../../check/round-clock.ts";
 import type { AlertsConfig } from "../../../config/alerts.ts";
 import type { Timer } from "../../../host/timers.ts";
+import { traitsOf } from "../../../host/traits.ts";
 import { wakingOf } from "../../../host/waking.ts";
 import type { PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
@@ -91,7 +92,7 @@ export class Alerting implements ServerPart {
     this.#isStarted = true;
     agent.timers.cancel(this.#timers.poll ?? null);
     // A server that sleeps is alone, and so always leads.
-    if (settings !== NO_SETTINGS && agent.platform.alarmAt === undefined) this.#poll();
+    if (settings !== NO_SETTINGS && !traitsOf(agent.platform).sleeps) this.#poll();
   }
 
   led(): void {
@@ -183,7 +184,7 @@ export class Alerting implements ServerPart {
     const { config, server, platform } = this.#host.agent;
     const failure = this.#leading?.dispatcher.failure;
     if (failure) return `The leader ${config.nodeName} cannot record alerts: ${failure}`;
-    const isFull = this.#lacksSpace || (server.group.isDiskFull && platform.alarmAt === undefined);
+    const isFull = this.#lacksSpace || (server.group.isDiskFull && !traitsOf(platform).sleeps);
     return isFull ? `The disk of ${config.nodeName} is full. Free some space for its data directory.` : "";
   }
 

@@ -2,6 +2,7 @@
 // loaded only if the configuration has a `backup` block. See features/backup/DESIGN.md.
 import { shownUrl } from "../../../config/backup.ts";
 import type { Timer } from "../../../host/timers.ts";
+import { traitsOf } from "../../../host/traits.ts";
 import type { ArchivePlace } from "../../../platform.ts";
 import { notLeader } from "../../../rpc/errors.ts";
 import type { PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";
@@ -153,7 +154,7 @@ export class ContinuousBackup implements ServerPart {
     if (tenure === null) throw notLeader();
     const { shipping, maintenance, agreement } = tenure.parts ?? {};
     // A server that sleeps when idle has forgotten the proofs.
-    const unread = platform.alarmAt === undefined ? "" : await maintenance?.refresh().then(() => "", messageOf);
+    const unread = traitsOf(platform).sleeps ? await maintenance?.refresh().then(() => "", messageOf) : "";
     const lagMs = shipping?.lagMs ?? Infinity;
     const behind =
       lagMs === Infinity ? "the archive has not caught up yet" : `the archive is ${Math.round(lagMs / 1000)} s behind`;
@@ -236,7 +237,7 @@ export class ContinuousBackup implements ServerPart {
     const maintenance: ArchiveMaintenance = new ArchiveMaintenance(host, this.#prover, () => shipping.startOver());
     tenure.parts = { shipping, maintenance, agreement: new Agreement(host) };
     // A server that sleeps when idle becomes the leader at each wake-up.
-    if (platform.alarmAt === undefined) maintenance.start();
+    if (!traitsOf(platform).sleeps) maintenance.start();
   }
 
   #archive(): Archive {

@@ -4,6 +4,7 @@ import { shownUrl } from "../../../config/backup.ts";
 import { MachineHost } from "../../../host/machine-host.ts";
 import { pacer } from "../../../host/async-turns.ts";
 import type { Timer } from "../../../host/timers.ts";
+import { traitsOf } from "../../../host/traits.ts";
 import { areWhole } from "../../../raft/log.ts";
 import type { Entry, LogEntry } from "../../../raft/types.ts";
 import { notLeader } from "../../../rpc/errors.ts";
@@ -148,7 +149,7 @@ export class Shipping {
   #dispatch(input: ShipperInput): void {
     this.#driver.dispatch(input);
     const { platform, timers, config } = this.#host;
-    if (platform.alarmAt === undefined || this.#driver.stopped) return;
+    if (!traitsOf(platform).sleeps || this.#driver.stopped) return;
     // Wakes a sleeping server for writes that are not stored yet, and for the next snapshot.
     const soonMs = platform.now() + config.everyMs;
     const atMs = this.#machine.isBehind ? soonMs : Math.max(soonMs, this.#machine.snapshotAtMs);
@@ -266,9 +267,9 @@ export class Shipping {
   async #writePart(writer: RunWriter, { store, records, start }: Captured): Promise<boolean> {
     const { platform, server, log, timers } = this.#host;
     // A view of stored tables does not survive a restore.
-    if (platform.tables !== undefined && store !== server.state)
+    if (traitsOf(platform).storesRows && store !== server.state)
       throw new ArchiveDamaged("the newest snapshot", "was interrupted by a restore");
-    if (!(await writer.appendPart(records, platform.tables === undefined ? pacer(timers) : undefined))) return false;
+    if (!(await writer.appendPart(records, traitsOf(platform).mayPause ? pacer(timers) : undefined))) return false;
     this.#captured = null;
     this.#snapshot = start;
     await this.#stored(writer);
@@ -285,7 +286,7 @@ export class Shipping {
     const { archive, timeline, server, platform, config } = this.#host;
     if (!config.allowsPlaintext && this.#writer === null) await refuseNewPlaintext(archive);
     this.#snapshot = null;
-    if (platform.alarmAt !== undefined) await platform.blobs.delete(SAVED_BLOB);
+    if (traitsOf(platform).sleeps) await platform.blobs.delete(SAVED_BLOB);
     const confirmLeader = async (): Promise<void> => {
       await server.reads.confirmed(() => {});
       if (this.#driver.stopped) throw notLeader();
@@ -328,7 +329,7 @@ export class Shipping {
   /** Goes on with the run that this server wrote before it slept. */
   async #resume(): Promise<Continuation | null> {
     const { platform, archive } = this.#host;
-    const bytes = platform.alarmAt === undefined ? null : await platform.blobs.read(SAVED_BLOB);
+    const bytes = traitsOf(platform).sleeps ? await platform.blobs.read(SAVED_BLOB) : null;
     if (bytes === null) return null;
     const { place, cursor, snapshot } = decode(bytes) as Saved;
     const backlog = place === this.#place ? this.#backlogAfter(cursor.end.position) : null;
@@ -385,7 +386,7 @@ export class Shipping {
   async #stored({ cursor }: RunWriter): Promise<void> {
     const { platform } = this.#host;
     this.storedIndex = cursor.end.position.index;
-    if (platform.alarmAt === undefined || this.#snapshot === null) return;
+    if (!traitsOf(platform).sleeps || this.#snapshot === null) return;
     const saved: Saved = { place: this.#place, cursor, snapshot: this.#snapshot };
     // The job is done and must not be repeated. An old cursor only costs a snapshot after the next wake-up.
     await platform.blobs.write(SAVED_BLOB, encode(saved)).catch(() => {});

@@ -3,6 +3,7 @@ import type { JournalConfig } from "../../../config/config-types.ts";
 import { ownTurn } from "../../../host/async-turns.ts";
 import type { Timers } from "../../../host/timers.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
+import { traitsOf } from "../../../host/traits.ts";
 import type { Platform } from "../../../platform.ts";
 import type { ServerOptions } from "../../../server/server-options.ts";
 
@@ -15,7 +16,7 @@ export interface JournalHost extends Pick<ServerOptions, "log"> {
 
 /** Lets other work run. A Durable Object does not pause, because it might be evicted before it continues. */
 export function pause({ platform, timers }: JournalHost): Promise<void> {
-  return platform.tables === undefined ? ownTurn(timers) : Promise.resolve();
+  return traitsOf(platform).mayPause ? ownTurn(timers) : Promise.resolve();
 }
 
 /** How many rows a turn handles. Rows of the journal cost more than those of the store, so callers take a share. */
@@ -23,4 +24,4 @@ export const turnRows = ({ timers }: JournalHost): number => turnsOf(timers).row
 
 /** How many bytes of records one write or one read may hold in memory. A Durable Object has only 128 MB in all. */
 export const heldBytesMax = ({ platform }: JournalHost): number =>
-  (platform.tables === undefined ? 64 : 8) * 1024 * 1024;
+  (traitsOf(platform).storesRows ? 8 : 64) * 1024 * 1024;

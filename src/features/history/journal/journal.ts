@@ -1,6 +1,7 @@
 // A server's journal: records each applied write, cuts the rows into segments, and looks after their files. See
 // DESIGN.md.
 import type { Timer } from "../../../host/timers.ts";
+import { type HostTraits, traitsOf } from "../../../host/traits.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";
 import type { Change } from "../../../state/change.ts";
 import type { Author, Command } from "../../../state/command.ts";
@@ -60,7 +61,7 @@ export class Journal {
   #tail: JournalTail;
   readonly #thinner: Thinner;
   readonly #brief: BriefValues;
-  readonly #isStored: boolean;
+  readonly #traits: HostTraits;
   readonly #tailBytes: number;
   readonly #writeBytes: number;
   #replacedUntil = 0;
@@ -79,7 +80,7 @@ export class Journal {
     this.#brief = new BriefValues(host.log);
     this.scrubber = new Scrubber(host, this.files);
     this.#tail = this.#newTail(platform.tables?.table("journal"));
-    this.#isStored = platform.tables !== undefined;
+    this.#traits = traitsOf(platform);
     this.#tailBytes = tailBytes(host);
     this.#writeBytes = Math.min(heldBytesMax(host), journal.bytesMax / 2);
   }
@@ -108,9 +109,9 @@ export class Journal {
     if (saved !== undefined && this.isOn) this.#tail.mark = saved;
     else this.restart();
     this.#noteOtherStore();
-    // A sleeping agent starts often, so it looks after its files only when it writes one.
-    if (!this.#isStored) this.#scheduleMaintenance();
-    if (!this.#isStored || (saved !== undefined && !this.isOn)) void this.maintain();
+    // An agent on tables starts at each wake-up, so it looks after its files only when it writes one.
+    if (!this.#traits.storesRows) this.#scheduleMaintenance();
+    if (!this.#traits.storesRows || (saved !== undefined && !this.isOn)) void this.maintain();
   }
 
   stop(): void {
@@ -147,7 +148,12 @@ export class Journal {
       const bytesMax = tail.bytes + this.#writeBytes;
       if (index > previousIndex + 1) tail.add(index, atMs, by, jumpEvent(previousIndex));
       const kept = withoutInterimValues(changes);
-      if (kept.length > CHANGES_AT_ONCE && !this.#isStored && forget === undefined && !kept.every(isOfExpiringKey))
+      if (
+        kept.length > CHANGES_AT_ONCE &&
+        this.#traits.mayPause &&
+        forget === undefined &&
+        !kept.every(isOfExpiringKey)
+      )
         return this.#recordInTurns(kept, this.#boundary(atMs), by, bytesMax);
       for (const change of kept) tail.change(index, atMs, by, change, bytesMax, this.#brief);
       if (forget !== undefined) {
@@ -199,7 +205,7 @@ export class Journal {
 
   #isDue(nowMs: number): boolean {
     const { bytes, mark } = this.#tail;
-    if (bytes >= this.#tailBytes || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
+    if (bytes >= this.#tailBytes || (this.#traits.billsRows && mark.blocks >= STORED_BLOCKS_MAX)) return true;
     return bytes > 0 && nowMs - mark.from.atMs > this.#host.journal.keepMs * SEGMENT_SHARE;
   }
 
@@ -303,7 +309,7 @@ export class Journal {
   async prepare(after: number): Promise<void> {
     if (after >= this.mark.from.index) return;
     await this.files.load();
-    if (this.#isStored) await this.maintain();
+    if (this.#traits.storesRows) await this.maintain();
   }
 
   /** The journal as it is now. The view may leave out the rows up to the index `after`. */

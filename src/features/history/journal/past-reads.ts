@@ -9,6 +9,7 @@ import { WorkPlaces } from "../../../host/long-work-limit.ts";
 import { soon } from "../../../host/inline-or-in-turns.ts";
 import type { Timer } from "../../../host/timers.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
+import { traitsOf } from "../../../host/traits.ts";
 import { rowsWorth } from "../../../rpc/reads/answer-weight.ts";
 import { type Answer, type SharedRead, unshared } from "../../../rpc/answer.ts";
 import type { Gate } from "../../../rpc/acl-gate.ts";
@@ -229,7 +230,7 @@ export class PastReads {
     const whole = this.#journal.view(0);
     const index = await whole.indexOf(at);
     if (index < whole.start.index) throw beforeJournal(whole.start);
-    const isCacheable = scope.keys.length === 0 && scope.tables && host.platform.tables === undefined;
+    const isCacheable = scope.keys.length === 0 && scope.tables && !traitsOf(host.platform).storesRows;
     const { hidesSecrets } = scope;
     if (isCacheable && this.#cached?.past.lastIndex === index && this.#cached.hidesSecrets === hidesSecrets)
       return this.#cached.past;

@@ -1,5 +1,6 @@
 // A segment holds the journal's rows between two states of the store. This is its form in memory and as a file.
 import { ValueDecoder, encode } from "../../../codec/value.ts";
+import { traitsOf } from "../../../host/traits.ts";
 import type { Compression } from "../../../platform.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import { memoryShare } from "../../../util/memory-budget.ts";
@@ -180,7 +181,7 @@ export function expand(
 
 /** The size of the rows at which a segment ends. */
 export const segmentBytes = ({ platform, journal }: JournalHost): number =>
-  Math.min(platform.tables === undefined ? SEGMENT_BYTES : STORED_SEGMENT_BYTES, journal.bytesMax * SEGMENT_SHARE);
+  Math.min(traitsOf(platform).storesRows ? STORED_SEGMENT_BYTES : SEGMENT_BYTES, journal.bytesMax * SEGMENT_SHARE);
 
 /** Like `segmentBytes`, for new rows. A small machine saves them sooner, because that takes several copies. */
 export const tailBytes = (host: JournalHost): number =>

@@ -1,5 +1,6 @@
 // Makes room in a full journal by dropping the older changes of hot records, and older large values, so that they do
 // not push out the history of all others. See "Hot records" and "Large values" in DESIGN.md.
+import { traitsOf } from "../../../host/traits.ts";
 import { KEPT_TABLES } from "../../../state/noteworthy-changes.ts";
 import type { TableName } from "../../../state/schema.ts";
 import type { StateStore } from "../../../state/store.ts";
@@ -93,7 +94,7 @@ export class Thinner {
 
   /** Thins the oldest files until the chain fits, but spares the newest half of `bytesMax`. Call it from `inTurn`. */
   async run(chain: () => readonly Segment[], bytesMax: number): Promise<void> {
-    const { blobs, tables } = this.#host.platform;
+    const { blobs } = this.#host.platform;
     if (sum(chain(), bytesOf) <= bytesMax) return;
     const before = (this.#examined ??= Math.min(
       Number(text((await blobs.read(EXAMINED)) ?? utf8("0"))),
@@ -128,7 +129,7 @@ export class Thinner {
       if (lost.length > 0) await this.crowded.note(lost);
     }
     // A restart forgets these starts, but must join the remains around them. Table storage has no snapshots.
-    const mark = Math.min(this.#examined, ...(tables === undefined ? this.#starts : []));
+    const mark = Math.min(this.#examined, ...(traitsOf(this.#host.platform).storesRows ? [] : this.#starts));
     if (this.#examined !== before) await blobs.write(EXAMINED, utf8(String(mark))).catch(() => {});
   }
 

@@ -24,7 +24,7 @@ export const ownRoutes: readonly RouteRow[] = [
         ACLs: c.agent.config.acl.enabled,
         ReadOnly: whyReadOnly(c),
         DashboardURL: c.agent.config.uiConfig.dashboardUrlTemplates.service ?? "",
-        Sleeps: c.agent.platform.anchor !== undefined,
+        Sleeps: c.agent.timers.traits.isHub,
         Managed: c.agent.config.tls.isManaged,
         ChecksRoutes: true,
         // Only on request, because the first request must succeed without a server or a valid token.
