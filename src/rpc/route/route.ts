@@ -1,7 +1,6 @@
 // Every request passes through here, whether it comes from HTTP, DNS, the agent itself or another agent. The route
 // picks the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its
 // leader. A client agent sends both to a server, and prefers a read replica for queries. See DESIGN.md.
-import { aclNotFound } from "../../acl/permission-denied.ts";
 import type { Rights } from "../../acl/rights.ts";
 import type { FetchLimit } from "../../config/config-types.ts";
 import { keyOf } from "../../endpoint/endpoint.ts";
@@ -14,17 +13,12 @@ import type { Counter } from "../../util/metric-instruments.ts";
 import { Admission } from "../admission/admission.ts";
 import { AnswerCache } from "../reads/answer-cache.ts";
 import { type Answer, type Consistency, type SharedRead } from "../answer.ts";
-import { KnownLists } from "../forward/known-lists.ts";
 import type { LocalServer, Topology } from "./route-dependencies.ts";
 import { untilCaughtUp } from "./before-catch-up.ts";
-import { callAction, callCommand, callQuery, type CallTarget } from "../forward/forward-request.ts";
-import type { DatacenterRouter } from "./datacenter-router.ts";
-import type { Gate } from "../acl-gate.ts";
+import { callAction, callCommand, callQuery } from "../forward/forward-request.ts";
 import { isSilence, type CacheableQuery } from "../reads/answer-cache-entry.ts";
-import { isHungUp } from "../forward/hang-up.ts";
 import { IdleLinks } from "../reads/idle-links.ts";
 import { mayIdle } from "../reads/idle-queries.ts";
-import type { Peer, PeerClient } from "../wire/peer-calls.ts";
 import type { RequestLimits } from "../rate-limits.ts";
 import {
   type ActionRequest,
@@ -36,30 +30,19 @@ import {
   type RequestSource,
 } from "../request.ts";
 import { inSlices } from "../reads/query-slices.ts";
-import { retry } from "./retry-loop.ts";
-import { firstAtLeader, type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
+import { ClientDeliverer, type ClientDeliveryHost } from "./deliver-from-client.ts";
+import { ServerDeliverer, type ServerDeliveryHost } from "./deliver-from-server.ts";
+import type { Deliverer, Handling } from "./delivery.ts";
+import { firstAtLeader } from "./forward-in-datacenter.ts";
 import { RequestBatcher } from "./request-batcher.ts";
 import { cacheShare } from "../../util/memory-budget.ts";
 
 /** The dependencies of a route. */
-export interface RouteOptions extends UpstreamHost {
+export interface RouteOptions extends ServerDeliveryHost, ClientDeliveryHost {
   readonly topology: Topology;
   readonly nodeName: string;
-  /** Null on a client agent, which reaches other datacenters through its server. */
-  readonly router: DatacenterRouter | null;
-  readonly client: PeerClient;
-  readonly gate: Gate;
-  readonly limits: RequestLimits;
-  /** The agent that actions run on. */
-  readonly agent: unknown;
   /** Counts the requests for servers that start at this agent. */
   readonly requests?: Counter;
-  /** Called on a client agent when a call to a server ends in an error. */
-  callFailed?(server: Peer): void;
-  /** Monotonic milliseconds. */
-  now(): number;
-  /** How long a request may wait for a leader (`rpc_hold_timeout`). */
-  readonly holdMs: number;
 }
 
 /** Takes the agent's own requests, and may serve them from elsewhere. `here` sends them the usual way. */
@@ -70,22 +53,7 @@ export interface Detour {
 
 /** The pause between attempts while the primary moves. */
 const PRIMARY_RETRY_MS = 250;
-/** A request from a client agent to another datacenter can be held this many times on its way. */
-const REMOTE_HOLDS = 3;
-/** A request crosses at most two links: to the requested datacenter, and from there to the primary. */
-const HOPS_MAX = 2;
-/** Without their token, these would answer for the anonymous one. */
-const ABOUT_ITS_TOKEN = /^acl\.(?:resolve|token-self|logout)$/;
 const NOT_REACHED: ReadonlySet<ErrorCode> = new Set(["datacenter-unreachable", "no-path-to-datacenter"]);
-
-/** How `Route.#deliver` treats one kind of request. */
-interface Handling<Q, T> {
-  readonly isWrite: boolean;
-  here(server: LocalServer): T | Promise<T>;
-  /** Adds what only a forwarded request needs. */
-  forwarded?(request: Q): Q;
-  call(target: CallTarget, request: Q): Promise<T>;
-}
 
 /** Routes the requests of one agent. A result that is available immediately is returned without a promise. */
 export class Route {
@@ -98,8 +66,7 @@ export class Route {
   readonly #options: RouteOptions;
   readonly #server: LocalServer | null;
   readonly #cache: AnswerCache;
-  /** Only a client agent has them. */
-  readonly #lists: KnownLists | undefined;
+  readonly #deliverer: Deliverer;
   readonly #idle: IdleLinks;
   readonly #turns: TurnScheduler;
 
@@ -116,7 +83,10 @@ export class Route {
     // A client agent has no store, so it takes the share of a server's own answers.
     const bytesMax = cacheShare(timers, options.server === null ? "answers" : "remoteAnswers");
     this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit, bytesMax });
-    this.#lists = options.server === null ? new KnownLists(cacheShare(timers, "remoteAnswers")) : undefined;
+    this.#deliverer =
+      options.server === null
+        ? new ClientDeliverer(options, this.batcher)
+        : new ServerDeliverer(options, options.server, this.batcher);
   }
 
   get limits(): RequestLimits {
@@ -388,93 +358,8 @@ export class Route {
     return datacenter !== "" && datacenter !== this.#options.topology.datacenter;
   }
 
-  /** Takes a request to the server that can run it, with retries. */
   #deliver<Q extends AnyRequest, T>(request: Q, handling: Handling<Q, T>): Promise<T> {
-    const options = this.#options;
-    const { server, router, client, timers } = options;
-    if (server?.fence) return Promise.reject(server.fence);
-    const isRemote = this.#isRemote(request);
-    if (isRemote && router !== null) return this.#deliverRemote(router, request, handling);
-    const { isWrite, here, call } = handling;
-    const { endpoint, read, caller } = request;
-    const { readReplicas } = options.upstream;
-    const lists = isRemote ? undefined : this.#lists;
-    const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
-    const send = (peer: Peer): T | Promise<T> => {
-      // A follower answers queries itself. It only needs to know a leader.
-      if (server !== null && endpoint.kind === "query") return here(server);
-      const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
-      const target = { client, peer, leaderOnly: server !== null, holdMs, timeoutMs, timers, lists };
-      const sent = handling.forwarded?.(request) ?? request;
-      const alone = (): Promise<T> => this.#callAlone(target, sent, handling);
-      if (isRemote) return alone();
-      const reply = this.batcher.send(target, sent, alone);
-      readReplicas?.bypassed(reply);
-      return reply;
-    };
-    const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, caller, send };
-    if (server !== null && options.gate.isOn && endpoint.kind !== "query")
-      delivery.send = (peer) => options.gate.toLeader(request, options.agent, async () => send(peer));
-    const toUpstream = (): Promise<T> => retry(new UpstreamLink(options, delivery, here), delivery, options.now);
-    const isRead = endpoint.kind === "query" || (endpoint.kind === "command" && read.consistency === "stale");
-    if (readReplicas?.isAny !== true || !isRead || isRemote) return toUpstream();
-    return readReplicas.read((peer, onlyIf) => {
-      const reply = call({ client, peer, leaderOnly: false, holdMs: 0, timeoutMs, timers, lists, onlyIf }, request);
-      reply.catch((error: unknown) => this.#callFailed(peer, error));
-      return reply;
-    }, toUpstream);
-  }
-
-  /** Sends a request to the upstream in a call of its own. */
-  #callAlone<Q extends AnyRequest, T>(target: CallTarget, request: Q, { isWrite, call }: Handling<Q, T>): Promise<T> {
-    const { peer, leaderOnly } = target;
-    const { endpoint, read } = request;
-    const reply = call(target, request);
-    if (!leaderOnly) this.#observe(peer, reply, this.#isRemote(request));
-    // An action such as a restore can keep a healthy server busy for so long that it seems lost.
-    if (endpoint.kind === "action")
-      return endpoint.endsWithServer ? whileUpstream(this.#options, peer, isWrite, reply) : reply;
-    return whileUpstream(this.#options, peer, isWrite || leaderOnly, reply, read.index > 0);
-  }
-
-  /** Tells a client agent's upstream if a reply shows that its server has no leader. */
-  #observe(peer: Peer, reply: Promise<unknown>, isRemote: boolean): void {
-    const leaderless = (): void => void (isRemote || this.#options.upstream.leaderless?.(peer));
-    reply.then(
-      (answer) => (answer as Partial<Answer<unknown>> | null)?.knownLeader === false && leaderless(),
-      (error: unknown) => {
-        this.#callFailed(peer, error);
-        if (error instanceof OperationalError && error.code === "no-leader") leaderless();
-      },
-    );
-  }
-
-  #callFailed(peer: Peer, error: unknown): void {
-    if (!isHungUp(error)) this.#options.callFailed?.(peer);
-  }
-
-  async #deliverRemote<Q extends AnyRequest, T>(
-    router: DatacenterRouter,
-    request: Q,
-    { isWrite, forwarded, call }: Handling<Q, T>,
-  ): Promise<T> {
-    const { client, gate, holdMs, timers } = this.#options;
-    const { datacenter, hops, read, caller } = request;
-    if (hops >= HOPS_MAX)
-      throw new OperationalError(
-        "refused",
-        `the request for datacenter '${datacenter}' was forwarded too often: a loop`,
-      );
-    // As in Consul, a local token stays here, and the request usually goes on as an anonymous one.
-    const token = gate.isLocal(request.token) ? gate.standInFor(request.token, datacenter) : request.token;
-    if (token !== request.token && ABOUT_ITS_TOKEN.test(request.endpoint.name)) throw aclNotFound();
-    const send = (peer: Peer): Promise<T> =>
-      call(
-        { client, peer, leaderOnly: false, holdMs, timers },
-        { ...(forwarded?.(request) ?? request), token, hops: hops + 1 },
-      );
-    const hasClient = request.source !== undefined;
-    return await router.deliver(datacenter, { isWrite, hasClient, isBlocking: read.index > 0, holdMs, caller, send });
+    return this.#deliverer.deliver(request, handling, this.#isRemote(request));
   }
 }
 

@@ -60,7 +60,11 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "datacenter-forgotten",
     "a client agent does not tell its server which datacenter a request is for",
-    edit("rpc/route/route.ts", "(target, sent, handling);", '(target, { ...sent, datacenter: "" }, handling);'),
+    edit(
+      "rpc/route/deliver-from-client.ts",
+      "handling.call(target, sent);",
+      'handling.call(target, { ...sent, datacenter: "" });',
+    ),
   ),
   bug(
     "far-wait-skipped",
@@ -75,12 +79,12 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "far-answers-kept",
     "a server keeps stale answers of another datacenter",
     edit(
-      "rpc/route/route.ts",
+      "rpc/route/deliver-from-server.ts",
       "return await router.deliver(",
       'const kept = (this.kept ??= new Map());\nconst key = JSON.stringify([datacenter, request.endpoint.name, request.args]);\nconst isKept = request.endpoint.kind === "query" && read.consistency === "stale" && read.index === 0;\nif (isKept && kept.has(key)) return kept.get(key);\nconst answer = await router.deliver(',
     ),
     edit(
-      "rpc/route/route.ts",
+      "rpc/route/deliver-from-server.ts",
       "caller, send });",
       "caller, send });\nif (isKept) kept.set(key, answer);\nreturn answer;",
     ),
