@@ -42,7 +42,7 @@ export class ServerDeliverer implements Deliverer {
     // A follower answers queries itself. It only needs to know a leader.
     if (request.endpoint.kind === "query") return toUpstream(host, request, handling, () => handling.here(server));
     const send = (leader: Peer): Promise<T> => this.#toLeader(leader, request, handling);
-    const checked = (leader: Peer): Promise<T> => gate.toLeader(request, agent, async () => send(leader));
+    const checked = (leader: Peer): T | Promise<T> => gate.toLeader(request, agent, async () => send(leader));
     return toUpstream(host, request, handling, gate.isOn ? checked : send);
   }
 
