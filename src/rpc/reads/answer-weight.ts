@@ -1,4 +1,10 @@
-// Estimates the memory use of an answer, so that caches can limit their size.
+// Estimates how large an answer is. Caches use that to stay within their memory, and long lists to know when to pause.
+//
+// There are two units. A *row* is one ordinary record, of about 1 KiB: a key with a value of 9 KiB is worth ten rows.
+// A cache counts in *weight*, where 1 is a small answer with its encodings, or 16 KiB.
+//
+// Each unit has a quick estimate, which looks only at the fields that are usually large. It also has a measured one,
+// which visits every field. That is slower, and is for hosts that are short of memory.
 import { heapBytes } from "../../util/memory-budget.ts";
 
 /** Bytes per unit of weight. This allows for each answer also being cached as text. */
@@ -22,14 +28,14 @@ function bytesOf(record: unknown): number {
   );
 }
 
-/** How many ordinary rows a record is worth. */
+/** How many rows a record is worth, by the quick estimate. At least 1. */
 export const rowWorth = (record: unknown): number => bytesOf(record) / RECORD_BYTES;
 
 /** Like `rowWorth`, but it looks at every field. In the heap, a record takes about twice the size of its text. */
 export const measuredWorth = (record: unknown): number =>
   Math.max(rowWorth(record), heapBytes(record) / (2 * RECORD_BYTES));
 
-/** The weight of an answer: its size in units of one small answer. At least 1. */
+/** The weight of an answer, by the quick estimate. At least 1. */
 export function answerWeight(value: unknown): number {
   if (value instanceof Map) return weightOfRows(value.size);
   if (!Array.isArray(value)) return 1 + bytesOf(value) / BYTES_AN_ANSWER;
@@ -41,7 +47,10 @@ export function answerWeight(value: unknown): number {
 /** A long list is measured by this many of its rows. */
 const SAMPLE_ROWS = 64;
 
-/** The memory of an answer from another agent. It shares no row with a store, so every field counts. */
+/**
+ * The bytes of an answer from another agent. A server's own answer only points to the rows of its store, but this one
+ * has copies of them, so every field counts.
+ */
 export function copyBytes(value: unknown): number {
   if (!Array.isArray(value) || value.length <= SAMPLE_ROWS) return heapBytes(value);
   const stride = value.length / SAMPLE_ROWS;

@@ -1,7 +1,12 @@
-// Makes idle blocking queries cheap on a link to or from a Worker, where each call is billed. A query that has waited
-// for a whole slice in vain goes on waiting at this agent, and so do its renewals. One call waits for all of them, and
-// names those that may have news. They are then forwarded as usual. So are all of them if that call fails, so every
-// new answer and every error comes the usual way. `serve-idle-queries.ts` is the other end.
+// Makes idle blocking queries cheap on a link to or from a Worker, where each call is billed.
+//
+// Take fifty watches on keys that never change. Forwarded as usual, each of them would make a call every 30 seconds.
+// Instead, once a query has waited without news, this agent keeps its answer and calls the query idle. When the client
+// asks the same again, it waits here. One shared call asks the other side about all fifty, and returns when any of
+// them may have news. `serve-idle-queries.ts` answers that call.
+//
+// The shared call never brings an answer. It only says which kept answers to drop, and the queries that waited for
+// those are then forwarded as usual. If it fails, all are dropped. So new answers and errors always come the usual way.
 import { decode, encode } from "../../codec/value.ts";
 import { keyOf } from "../../endpoint/endpoint.ts";
 import { valueForm } from "../../endpoint/endpoint-list.ts";
@@ -17,7 +22,7 @@ import { type EndedQuery, IDLE_QUERIES, IDLE_QUERIES_MAX, type IdleQuery } from 
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer with such a key is not kept" }>;
 
-/** A shorter wait does not show that a query is idle. */
+/** A query counts as idle once it has waited this long without news. */
 const IDLE_AFTER_MS = 5000;
 /** A query waits here at least this long, so that it hears of a write that came just before it. */
 const WAIT_MS_MIN = 1000;
@@ -31,14 +36,17 @@ const TIMEOUT_MS = 10_000;
 /** Limits the encoded queries and answers that are kept for one link. */
 const BYTES_MAX = 2 * 1024 * 1024;
 
-/** Whether a kept answer may end this blocking query. One from a client agent may be a long wait's short last slice. */
+/**
+ * Whether this blocking query may wait here, and get a kept answer. A query with a very short wait wants a current one.
+ * But a client agent cuts a long wait into slices, whose last can be short, so any wait from another agent counts.
+ */
 export const mayIdle = <A, R>({ endpoint, read, isReceived }: QueryRequest<A, R>): boolean =>
   read.waitMs >= (isReceived === true ? 1 : WAIT_MS_MIN) &&
   read.consistency !== "consistent" &&
   read.at === undefined &&
   endpoint.search === undefined;
 
-/** One link. */
+/** What is needed of the link to one datacenter. */
 export interface IdleQueriesOptions {
   readonly timers: Timers;
   readonly client: PeerClient;
@@ -48,6 +56,7 @@ export interface IdleQueriesOptions {
   deliver(send: (peer: Peer) => Promise<Uint8Array>): Promise<Uint8Array>;
 }
 
+/** An idle query and its kept answer. */
 interface Entry {
   readonly key: string;
   readonly query: IdleQuery;
@@ -57,7 +66,7 @@ interface Entry {
   readonly bytes: number;
   readonly waiters: Set<() => void>;
   usedMs: number;
-  /** As `SharedRead.replaced`. */
+  /** A restore has replaced the store on the other side, so the index of the kept answer means nothing there. */
   isReplaced?: boolean;
 }
 
@@ -93,7 +102,8 @@ export class IdleQueries {
     const key = keyOf(token, endpoint.name, `${read.consistency} ${asConsul} ${question}`);
     const startedMs = timers.now;
     const entry = this.#entries.get(key);
-    // If the shared call has paused, the answer may be old. The wait must then be long enough to find that out.
+    // While nobody asks, the shared call pauses, and a change would go unnoticed. So a kept answer is trusted only if
+    // the call has been running again for a while, or if this query waits long enough for it to report.
     const isLong =
       read.waitMs >= IDLE_AFTER_MS || (this.#callId !== null && startedMs - this.#resumedMs >= IDLE_AFTER_MS);
     if (entry !== undefined && isLong && read.index <= entry.index && isNoNews(entry.answer, request)) {
@@ -141,7 +151,8 @@ export class IdleQueries {
     const { name, list } = endpoint;
     const { fingerprint, read: result } = answer.shared;
     if (this.#isStopped || !answer.knownLeader || result.rest !== undefined) return;
-    // A key is absent from its deadline on, which is before its index rises.
+    // A key with a TTL vanishes at its deadline, but the index rises only at the next sweep. The shared call would not
+    // notice in time, so such an answer is not kept.
     if ((listIn(result.value, list) ?? [result.value]).some(expires)) return;
     const index = Math.max(read.index, answer.index);
     const before = this.#entries.get(key);
@@ -222,5 +233,5 @@ const isNoNews = ({ shared }: Answer<unknown>, { read }: Pick<QueryRequest<never
 
 const expires = (row: unknown): boolean => (row as { ExpiresAtMs?: number } | null)?.ExpiresAtMs !== undefined;
 
-/** Encodings would stay with a kept answer, and nothing would count them. */
+/** Readers attach their encodings to an answer. Each gets a copy, or the kept one would grow beyond `BYTES_MAX`. */
 const copyOf = <R>(answer: Answer<R>): Answer<R> => ({ ...answer, shared: { ...answer.shared, encodings: new Map() } });

@@ -1,6 +1,11 @@
-// Holds back replication in a secondary that has ACLs or config entries of its own, until an operator has seen what it
-// would delete. The confirmation is not stored. After the first copy, the two have ACL records in common, and the
-// entries no longer count as its own.
+// Keeps a datacenter from losing its own ACLs and config entries by becoming a secondary.
+//
+// A secondary copies those records from its primary, and deletes any that the primary lacks. So if a datacenter that
+// has run alone is given a primary, its first copy would wipe out its own policies. The guard compares the two first.
+// If anything would be lost, replication waits until an operator has seen the list and confirmed it.
+//
+// The confirmation is only in memory, which is enough. After the first copy, both have the same records, so a later
+// leader finds nothing to lose.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import type { AclConfig } from "../../config/config-types.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
@@ -18,8 +23,9 @@ type Settings = Pick<AclConfig, "enabled" | "enableTokenReplication">;
 export class JoinGuard {
   readonly #host: StoringHost;
   readonly #acl: Settings;
-  /** A Worker would otherwise compare the two datacenters after every sleep. */
+  /** On a host that sleeps, this remembers that nothing would be lost. It would otherwise compare at each wake-up. */
   readonly #times: StoredTimes | null;
+  /** Copying may go on. */
   #isOpen = false;
   #hasRefused = false;
 
@@ -34,12 +40,13 @@ export class JoinGuard {
     return this.#hasRefused && !this.#isOpen;
   }
 
-  /** @throws OperationalError if the primary cannot be read. */
+  /** Lists what a copy of this primary would delete or replace. @throws OperationalError if it cannot be read. */
   async preview(primary: string): Promise<JoinPreview> {
     const { datacenter, server } = this.#host;
     const { enabled, enableTokenReplication } = this.#acl;
     const { state } = server;
-    // A datacenter that has been a primary has the anonymous token. A Worker may get its ACLs and its primary at once.
+    // Only a datacenter that has set up ACLs can have records of its own, and that creates the anonymous token. A Worker
+    // may get its ACLs and its primary in one deploy, so with token replication it is compared in any case.
     const hasOwn = state.aclToken(ANONYMOUS_ACCESSOR_ID).value !== null || (state.isStored && enableTokenReplication);
     const acls = !enabled || !hasOwn ? "none" : enableTokenReplication ? "all" : "rules";
     const hasOwnEntries = this.#hasOwnEntries;
@@ -48,7 +55,10 @@ export class JoinGuard {
     return { Datacenter: datacenter, PrimaryDatacenter: primary, ...loss };
   }
 
-  /** The entries of the first primary are those that the others have copied. */
+  /**
+   * Whether config entries were written here that the primary never saw. If this was the first primary and another has
+   * taken over, that one began with a copy of its entries, so they do not count.
+   */
   get #hasOwnEntries(): boolean {
     const { datacenter, server } = this.#host;
     return server.state.hasOwnEntries && server.state.federation().value?.Primary?.Family !== datacenter;
@@ -59,13 +69,15 @@ export class JoinGuard {
     const { server } = this.#host;
     this.#isOpen ||= !this.#acl.enabled && !this.#hasOwnEntries;
     if (!this.#isOpen) await this.#open(Datacenter);
-    // Even if there is nothing to copy, so that no later leader mistakes lag for entries of its own.
+    // The first `replicate` clears the mark of own entries. Write one even if there is nothing to copy. Otherwise a
+    // later leader that merely lags behind the primary would take the difference for a loss, and stop.
     if (server.state.hasOwnEntries)
       await server.write({ type: "replicate", epoch: Epoch, commands: [], primary: null }, `joined ${Datacenter}`);
   }
 
   async #open(primary: string): Promise<void> {
-    // Another token may belong to another primary of the same name. A Worker that has left has a new anonymous token.
+    // A remembered comparison holds only while neither side is replaced. Another primary of the same name needs another
+    // replication token, and a Worker that has run alone meanwhile has a new anonymous token. So both are in the name.
     const origin = this.#host.server.state.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime;
     const joined = `joined ${primary} ${origin} ${crc32c(utf8(this.#host.replicationToken(primary)))}`;
     this.#isOpen = (this.#times?.get(joined) ?? null) !== null;

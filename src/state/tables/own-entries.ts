@@ -1,5 +1,9 @@
-// The table whose single row says that config entries were written here, and that none has been copied since.
-// It tells a datacenter that has never followed its primary from one that lags behind it.
+// Marks a datacenter that has config entries of its own.
+//
+// When a secondary has an entry that its primary lacks, there are two explanations. The primary may have just deleted
+// it, and then it should go here too. Or this datacenter ran alone until now, and deleting it would lose somebody's
+// work (server/federation/join-guard.ts). This table tells the two apart. It gets its only row when a config entry is
+// written here, and loses it at the next copy from a primary.
 
 import { integer, record } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";

@@ -1,4 +1,9 @@
-// What tokens gain and lose once the whole plan is applied, and whether that locks anybody out.
+// Tells the reader of a plan what its changes to policies and roles mean for tokens.
+//
+// A policy's diff does not show who is affected, and several changes may cancel out. So this compares each token's
+// rights before and after the whole plan. The result is a note on each change, such as that three tokens lose write
+// access to a prefix. It also adds a *stop*, which keeps `apply` from running, if the plan would lock out the token
+// that applies it or the last manager of ACLs.
 import { parsePolicy } from "../../../acl/policy.ts";
 import { RuleSet } from "../../../acl/rule-set.ts";
 import { ruleSources } from "../../../acl/rule-sources.ts";
@@ -16,14 +21,18 @@ const NOTES_MAX = 6;
 /** Once rules of this many characters have been compared, further tokens are only checked for a lock-out. */
 const COMPARED_CHARS_MAX = 20_000_000;
 
-/** Deleting an auth method deletes the tokens of its logins. */
+/** Whether a change can affect tokens. An auth method does so only when it is deleted, with the tokens of its logins. */
 const isRelevant = ({ kind, action }: PlannedChange): boolean =>
   kind === "auth-method" ? action === "delete" : (kind === "policy" || kind === "role") && action !== "keep";
 
-/** Adds notes to the changes of policies and roles, and stops to the plan. */
+/**
+ * Adds notes to the plan's changes, and stops to the plan.
+ * @param live the datacenter as it is.
+ * @param memory a copy of it in memory, to which the plan has been applied.
+ */
 export async function addTokenImpact(plan: StackPlan, live: Transport, memory: Transport): Promise<void> {
   const changes = plan.changes.filter(isRelevant);
-  // No token has a record that is new.
+  // A policy or role that the plan only creates cannot belong to any token yet.
   if (changes.every(({ action }) => action === "add")) return;
   const access = await readAccess(changes, plan.datacenter, live, memory);
   if (access === null)
@@ -37,6 +46,7 @@ export async function addTokenImpact(plan: StackPlan, live: Transport, memory: T
     const ids = [...policies.map(({ ID }) => `policy ${ID}`), ...token.Roles!.map(({ ID }) => `role ${ID}`)];
     return [...new Set([...ids.map((id) => changed.get(id)), methodOf(token)])].filter((each) => each !== undefined);
   };
+  // Many tokens have the same policies and roles, so each such group is compared only once.
   const alike = new Map<string, StoredToken[]>();
   for (const token of tokens) {
     const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, AuthMethod } = token;
@@ -70,7 +80,10 @@ export async function addTokenImpact(plan: StackPlan, live: Transport, memory: T
     );
 }
 
-/** A deletion beside an addition may be a rename with an edit. No revert would give the record back to its tokens. */
+/**
+ * Stops a plan that deletes a policy or role in use, and adds another. That is how a rename with an edit looks. Tokens
+ * refer to the old ID, so they would lose the record, and reverting the files would not give it back.
+ */
 function replacements(changes: readonly PlannedChange[], tokens: readonly StoredToken[]): string[] {
   return (["policy", "role"] as const).flatMap((kind) => {
     const held = new Set(tokens.flatMap((token) => token[kind === "role" ? "Roles" : "Policies"]!.map(({ ID }) => ID)));
@@ -94,7 +107,7 @@ function linksOf(token: RuleSources, records: Records): Parameters<typeof ruleSo
   return { token, roles, policies: links.flatMap(({ ID }) => records.policies.get(ID) ?? []) };
 }
 
-/** Each group of tokens is compared once, and every change that reaches it gets the result. */
+/** Compares each group of tokens, and notes the result on every change that the group's tokens are linked to. */
 function addNotes(
   groups: readonly { users: StoredToken[]; causes: PlannedChange[] }[],
   proposal: ProposedEdit,
@@ -120,6 +133,7 @@ function addNotes(
       for (const phrase of phrases) tally.set(phrase, (tally.get(phrase) ?? 0) + users.length);
     }
   }
+  // What was not checked comes first, then losses, then the rest.
   const rank = (phrase: string): number => ["use", "los"].indexOf(phrase.slice(0, 3)) >>> 0;
   for (const [{ notes }, tally] of tallies) {
     const all = [...tally].sort(([a, some], [b, others]) => rank(a) - rank(b) || others - some);
@@ -146,7 +160,7 @@ function lostRights(
   const next = grants && rulesOf(grants, proposal.after);
   const loses = (resource: "acl" | "key" | "session", name: string): boolean =>
     old.allows(resource, name, "write") && next?.allows(resource, name, "write") !== true;
-  // The lock, and the stack's own list, may have rules of their own.
+  // `apply` keeps a lock and the list of the stack's records below this prefix. A policy may name each by itself.
   const keys = ["", "lock", `${encodeURIComponent(stack).replaceAll(".", "%2E")}/`].map((end) => RESERVED_PREFIX + end);
   const prefix = keys.find((name) => loses("key", name));
   return [
