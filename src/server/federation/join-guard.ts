@@ -45,8 +45,8 @@ export class JoinGuard {
     const { datacenter, server } = this.#host;
     const { enabled, enableTokenReplication } = this.#acl;
     const { state } = server;
-    // Only a datacenter that has set up ACLs can have records of its own, and that creates the anonymous token. A Worker
-    // may get its ACLs and its primary in one deploy, so with token replication it is compared in any case.
+    // Only a datacenter that has set up ACLs can have records of its own, and that creates the anonymous token.
+    // A Worker may get its ACLs and its primary in one deploy, so with token replication it is compared in any case.
     const hasOwn = state.aclToken(ANONYMOUS_ACCESSOR_ID).value !== null || (state.isStored && enableTokenReplication);
     const acls = !enabled || !hasOwn ? "none" : enableTokenReplication ? "all" : "rules";
     const hasOwnEntries = this.#hasOwnEntries;

@@ -21,7 +21,7 @@ const NOTES_MAX = 6;
 /** Once rules of this many characters have been compared, further tokens are only checked for a lock-out. */
 const COMPARED_CHARS_MAX = 20_000_000;
 
-/** Whether a change can affect tokens. An auth method does so only when it is deleted, with the tokens of its logins. */
+/** Whether a change can affect tokens. Deleting an auth method does, because it deletes the tokens of its logins. */
 const isRelevant = ({ kind, action }: PlannedChange): boolean =>
   kind === "auth-method" ? action === "delete" : (kind === "policy" || kind === "role") && action !== "keep";
 
