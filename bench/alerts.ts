@@ -6,15 +6,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { eventually } from "../test/support/eventually.ts";
-import { type AgentProcess, startAgentProcess } from "../test/system/conformance/agent-process.ts";
-import { RUN, root } from "./agent/servers.ts";
+import { type AgentProcess, startAgentProcess } from "../test/support/process.ts";
 import { transact } from "./cluster/fill.ts";
 import { send, stallOf } from "./incoming/stall.ts";
+import { commandOf } from "./measured.ts";
 
 const { values: flags } = parseArgs({
   options: { runtimes: { type: "string", default: "node,bun" }, off: { type: "boolean", default: false } },
@@ -75,7 +74,7 @@ async function row(name: string, server: AgentProcess, messages: number, work: (
 }
 
 async function measure(runtime: string): Promise<void> {
-  const program = [...(RUN[runtime] as string[]), join(root, "agent.ts")];
+  const program = commandOf(runtime);
   const config = { log_level: "warn", performance: { raft_multiplier: 10 }, ...(flags.off ? {} : { alerts }) };
   const servers: AgentProcess[] = [];
   const start = async (node: string, word: string): Promise<AgentProcess> => {

@@ -4,12 +4,7 @@
 //   npm run build && node bench/command.ts [--runtimes node,bun,deno] [--rounds 20] [--built dist/cli.js]
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
-import {
-  type RuntimeName,
-  runtimeCommand,
-  startAgentProcess,
-  toolCommand,
-} from "../test/system/conformance/agent-process.ts";
+import { runtimeCommand, type RuntimeName, startAgentProcess, toolCommand } from "../test/support/process.ts";
 
 const { values: flags } = parseArgs({
   options: {

@@ -4,12 +4,12 @@
 //   npm run build && node bench/deploying.ts [--runtimes node,bun,deno] [--instances 500,20000] [--rounds 5]
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
 import { createClient, createRateLimiter } from "../src/client/index.ts";
-import { root, RUN } from "./agent/servers.ts";
-import { cpuMsOf, type Datacenter, ENV, secure, startDatacenter } from "./ordinary/datacenter.ts";
+import { USER_ENVIRONMENT } from "../test/support/environment.ts";
+import { commandOf } from "./measured.ts";
+import { cpuMsOf, type Datacenter, secure, startDatacenter } from "./ordinary/datacenter.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "./turns.ts";
 
 const INSTANCES_PER_NODE = 10;
@@ -56,7 +56,7 @@ function fill({ leader }: Datacenter, instances: number): Promise<void> {
 }
 
 function start({ command: [program, ...first], address }: Side, words: string): ChildProcess {
-  const env = { ...ENV, CONSUL_HTTP_ADDR: address };
+  const env = { ...USER_ENVIRONMENT, CONSUL_HTTP_ADDR: address };
   return spawn(program!, [...first, ...words.split(" ")], { env, stdio: ["ignore", "ignore", "pipe"] });
 }
 
@@ -102,7 +102,7 @@ async function deployment(side: Side): Promise<Record<string, number>> {
 async function compare(instances: number): Promise<void> {
   const sides = new Map<string, Side>();
   for (const [name, words] of sidesOf(flags)) {
-    const command = words?.split(" ") ?? [...RUN[name]!, join(root, "dist/cli.js")];
+    const command = commandOf(name, words, "dist/cli.js");
     const datacenter = await startDatacenter(command);
     sides.set(name, { command, datacenter, address: `http://127.0.0.1:${datacenter.client!.ports.http}` });
     await fill(datacenter, instances);
@@ -126,5 +126,5 @@ async function compare(instances: number): Promise<void> {
   await Promise.all([...sides.values()].flatMap(({ datacenter }) => datacenter.all.map((each) => each.kill())));
 }
 
-secure([...RUN["node"]!, join(root, "dist/cli.js")]);
+secure(commandOf("node", null, "dist/cli.js"));
 for (const instances of flags.instances.split(",")) await compare(Number(instances));

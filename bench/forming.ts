@@ -9,8 +9,8 @@ import { mkdtempSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { root, RUN } from "./agent/servers.ts";
-import { folder, newPorts, Program, until } from "./ordinary/datacenter.ts";
+import { commandOf } from "./measured.ts";
+import { folder, Program, until } from "./ordinary/datacenter.ts";
 import { quantile, sidesOf, TURN_FLAGS } from "./turns.ts";
 
 const { values: flags } = parseArgs({
@@ -21,6 +21,7 @@ const { values: flags } = parseArgs({
   },
 });
 
+const DEFAULT_PORTS = { http: 8500, dns: 8600, server: 8300, "serf-lan": 8301, "serf-wan": 8302 };
 const hostOf = (at: number): string => `127.0.0.${at + 1}`;
 
 async function form(command: readonly string[], servers: number, clients: number): Promise<Record<string, number>> {
@@ -35,7 +36,7 @@ async function form(command: readonly string[], servers: number, clients: number
     const secret = `PROCONSUL_SECRET_FILE=${join(home, "secrets", at < servers ? "server.env" : "client.env")}`;
     const role = at < servers ? ["-server", `-bootstrap-expect=${servers}`] : [];
     const own = [`-node=a${at}`, `-bind=${hostOf(at)}`, `-client=${hostOf(at)}`, `-data-dir=${join(home, `a${at}`)}`];
-    return new Program(["env", secret, ...command, "agent", ...role, ...own, ...joins], newPorts());
+    return new Program(["env", secret, ...command, "agent", ...role, ...own, ...joins], DEFAULT_PORTS);
   });
   const written = (at: number): Promise<boolean> => until("write", async () => (await ask(at, "PUT", "kv/a")) === true);
   await written(0);
@@ -58,7 +59,7 @@ for (const size of flags.sizes.split(",")) {
   const rounds = new Map<string, Record<string, number>[]>();
   for (let round = 0; round < Number(flags.rounds); round++)
     for (const [side, words] of sidesOf(flags)) {
-      const command = words?.split(" ") ?? [...RUN[side]!, join(root, "dist/cli.js")];
+      const command = commandOf(side, words, "dist/cli.js");
       rounds.getOrInsert(side, []).push(await form(command, servers, clients));
     }
   for (const [side, all] of rounds) {

@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { bundle } from "../test/runtimes/cloudflare/local-worker.ts";
-import { RUNTIMES, runtimeCommand, type RuntimeName } from "../test/system/conformance/agent-process.ts";
+import { runtimeCommand, type RuntimeName, RUNTIMES } from "../test/support/process.ts";
 import { compare, type Row } from "./hono/sides.ts";
 import { start } from "./workerd.ts";
 

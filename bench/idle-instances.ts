@@ -12,7 +12,7 @@ import { launch, server } from "../test/features/deploy/processes.ts";
 import { bundle, LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";
 import { Spoke } from "../test/runtimes/cloudflare/spoke-process.ts";
 import { freePorts } from "../test/support/ports.ts";
-import { toolCommand } from "../test/system/conformance/agent-process.ts";
+import { toolCommand } from "../test/support/process.ts";
 
 interface Setup {
   readonly instances: number;

@@ -54,7 +54,7 @@ async function compareWrites(): Promise<void> {
     ];
     await Promise.all(agents.map(microsPerPut));
     const [off, on] = (await Promise.all(agents.map(microsPerPut))) as [number, number];
-    await Promise.all(agents.map((agent) => agent.kill9()));
+    await Promise.all(agents.map((agent) => agent.kill()));
     percents.push((on / off - 1) * 100);
     console.log(`CPU per put: ${off.toFixed(1)} µs off, ${on.toFixed(1)} µs on`);
   }

@@ -7,7 +7,7 @@ import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
-import { type RuntimeName, startAgentProcess, toolCommand } from "../test/system/conformance/agent-process.ts";
+import { type RuntimeName, startAgentProcess, toolCommand } from "../test/support/process.ts";
 
 const { values: flags } = parseArgs({
   options: {

@@ -14,7 +14,7 @@ import {
   registrations,
   requestsToAllRoutes,
 } from "../test/features/mesh/largest-requests.ts";
-import type { AgentProcess } from "../test/system/conformance/agent-process.ts";
+import type { AgentProcess } from "../test/support/process.ts";
 import { ROOT, send, stallOf, startServer } from "./incoming/stall.ts";
 
 const { values: flags } = parseArgs({

@@ -11,8 +11,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { backupCommand, STORAGES, unavailable } from "../test/features/backup/storages.ts";
-import { type AgentProcess, eventually, launchAgent, type RuntimeName, temporaryDir } from "../test/support/process.ts";
-import { toolCommand } from "../test/system/conformance/agent-process.ts";
+import {
+  type AgentProcess,
+  eventually,
+  launchAgent,
+  type RuntimeName,
+  temporaryDir,
+  toolCommand,
+} from "../test/support/process.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -36,14 +42,14 @@ const servers: AgentProcess[] = [];
 async function startServers(generation: string): Promise<AgentProcess> {
   for (const node of ["s1", "s2", "s3"]) {
     const args = [`-node=${node}`, "-bootstrap-expect=3", "-retry-interval=1s"];
-    args.push(...servers.map(({ ports }) => `-retry-join=127.0.0.1:${ports.serfLan}`));
+    args.push(...servers.map(({ ports }) => `-retry-join=127.0.0.1:${ports["serf-lan"]}`));
     const config = { backup: { to: storage.url, key_file: keyFile } };
     servers.push(await launchAgent({ runtime, args, config, dataDir: join(dir.path, `${generation}-${node}`) }));
   }
   return servers[0] as AgentProcess;
 }
 
-const killServers = () => Promise.all(servers.splice(0).map((server) => server.kill9()));
+const killServers = () => Promise.all(servers.splice(0).map((server) => server.kill()));
 const allKeys = async (server: AgentProcess) => (await server.send("GET", "/v1/kv/?recurse")).text;
 
 try {

@@ -9,17 +9,9 @@ import { mkdtempSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
-import { root, RUN } from "./agent/servers.ts";
-import {
-  cpuMsOf,
-  folder,
-  newPorts,
-  type Program,
-  secure,
-  startAgent,
-  startDatacenter,
-  until,
-} from "./ordinary/datacenter.ts";
+import { agentPorts } from "../test/support/subprocess.ts";
+import { commandOf } from "./measured.ts";
+import { cpuMsOf, folder, type Program, secure, startAgent, startDatacenter, until } from "./ordinary/datacenter.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "./turns.ts";
 
 const { runtimes, side } = TURN_FLAGS;
@@ -108,7 +100,12 @@ async function measure(command: readonly string[]): Promise<Map<string, number>>
 
   async function addServer(): Promise<void> {
     const joining = `-retry-join=127.0.0.1:${leader.ports["serf-lan"]}`;
-    const added = startAgent(command, newPorts(), ["-server", "-node=new", `-data-dir=${join(home, "new")}`, joining]);
+    const added = startAgent(command, await agentPorts(), [
+      "-server",
+      "-node=new",
+      `-data-dir=${join(home, "new")}`,
+      joining,
+    ]);
     servers.push(added);
     // A server may forward even a stale read, so only its own index shows that it has the data.
     for (let rounds = 0; rounds < 2; rounds++) {
@@ -132,9 +129,8 @@ async function measure(command: readonly string[]): Promise<Map<string, number>>
   return figures;
 }
 
-if (flags.secured) secure([...RUN["node"]!, join(root, "dist/cli.js")]);
+if (flags.secured) secure(commandOf("node", null, "dist/cli.js"));
 const sides = new Map<string, Map<string, number>>();
-for (const [name, command] of sidesOf(flags))
-  sides.set(name, await measure(command?.split(" ") ?? [...RUN[name]!, join(root, "dist/cli.js")]));
+for (const [name, command] of sidesOf(flags)) sides.set(name, await measure(commandOf(name, command, "dist/cli.js")));
 const turns = new Turns(sides, 1);
 for (const row of [...sides.values()][0]!.keys()) await turns.once(row, (figures) => figures.get(row)!);

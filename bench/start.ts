@@ -6,17 +6,18 @@
 //
 // `--only` selects our own rows. A first round fills the caches, and is not counted. To see a start without them, set
 // NODE_DISABLE_COMPILE_CACHE=1. For a profile, add `--side "profiled=node --cpu-prof dist/cli.js"`.
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
-import { networkInterfaces, tmpdir } from "node:os";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { folderUntilExit, Subprocess, untilReady } from "../test/support/subprocess.ts";
 import { residentMiB } from "./agent/load.ts";
+import { MEASURED } from "./measured.ts";
 import { quantile, sidesOf, TURN_FLAGS } from "./turns.ts";
 
 const BUILT = ["node dist/cli.js", "bun dist/cli.js", "deno run -A dist/cli.js", "build/proconsul"];
@@ -62,28 +63,22 @@ function agentOf(pid: number): number {
 }
 
 async function firstWrite({ command, token }: Start): Promise<Figures> {
-  const [program, ...args] = command.split(" ");
+  // Consul holds a write that comes before its election for a random time, which would flatter us.
+  const takesWrite = async (): Promise<boolean> =>
+    (await ask("GET", "status/leader")).includes(":") && (await ask("PUT", "kv/a", token)) !== "";
   const startMs = performance.now();
-  const child = spawn(program!, args, { stdio: ["ignore", "ignore", "pipe"] });
-  const errors = text(child.stderr);
-  await once(child, "spawn");
-  const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
+  const program = new Subprocess().spawn(command.split(" "), { ...MEASURED, stdio: ["ignore", "ignore", "pipe"] });
+  const closed = once(program.child, "close");
   try {
-    while (isRunning() && performance.now() - startMs < WAIT_MS_MAX) {
-      // Consul holds a write that comes before its election for a random time, which would flatter us.
-      if ((await ask("GET", "status/leader")).includes(":") && (await ask("PUT", "kv/a", token)) !== "") {
-        const wallMs = performance.now() - startMs;
-        const pid = agentOf(child.pid!);
-        const cpuMs = ofThreads(pid, "schedstat").reduce((sum, line) => sum + Number.parseInt(line, 10) / 1e6, 0);
-        return { wallMs, cpuMs, memoryMiB: residentMiB(pid) };
-      }
-      await sleep(5);
-    }
+    await untilReady([program], `${command} takes a write`, takesWrite, { limitMs: WAIT_MS_MAX, pauseMs: 5 });
+    const wallMs = performance.now() - startMs;
+    const pid = agentOf(program.pid);
+    const cpuMs = ofThreads(pid, "schedstat").reduce((sum, line) => sum + Number.parseInt(line, 10) / 1e6, 0);
+    return { wallMs, cpuMs, memoryMiB: residentMiB(pid) };
   } finally {
-    if (isRunning()) process.kill(agentOf(child.pid!));
-    await errors;
+    if (program.isRunning) process.kill(agentOf(program.pid));
+    await closed;
   }
-  throw new Error(`${command} took no write\n${await errors}`);
 }
 
 /** Sets up a server with ACLs, TLS and a gossip key in a new folder. */
@@ -147,12 +142,8 @@ const own = (commands: string[]): Start[] =>
   commands.filter((command) => new RegExp(flags.only).test(command)).map((command) => ({ name: command, command }));
 const others = [...sidesOf({ ...flags, runtimes: "" })].map(([name, command]) => ({ name, command: command! }));
 const tools = [...others, ...own(BUILT)];
-const folder = mkdtempSync(join(tmpdir(), "proconsul-start-"));
-try {
-  const inDevelopment = tools.map(({ name, command }) => ({ name, command: `${command} agent -dev` }));
-  await compare("development agent", [...inDevelopment, ...own(IN_A_CLONE)], Number(flags.rounds));
-  const servers = tools.map((tool) => secured(tool, mkdtempSync(join(folder, "server-"))));
-  await compare("secured restart", servers, Math.ceil(Number(flags.rounds) / 2));
-} finally {
-  rmSync(folder, { recursive: true });
-}
+const folder = folderUntilExit("proconsul-start-");
+const inDevelopment = tools.map(({ name, command }) => ({ name, command: `${command} agent -dev` }));
+await compare("development agent", [...inDevelopment, ...own(IN_A_CLONE)], Number(flags.rounds));
+const servers = tools.map((tool) => secured(tool, mkdtempSync(join(folder, "server-"))));
+await compare("secured restart", servers, Math.ceil(Number(flags.rounds) / 2));

@@ -9,7 +9,7 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { eventually } from "../test/support/eventually.ts";
-import { startAgentProcess } from "../test/system/conformance/agent-process.ts";
+import { startAgentProcess } from "../test/support/process.ts";
 import { times } from "./cluster/fill.ts";
 
 const { values: flags } = parseArgs({

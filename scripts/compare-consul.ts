@@ -2,7 +2,7 @@
 //
 //   node scripts/compare-consul.ts [indexes|checks] [--runtime node|bun|deno] [--seed 1] [--steps 300]
 import { parseArgs } from "node:util";
-import { RUNTIMES } from "../test/system/conformance/agent-process.ts";
+import { RUNTIMES } from "../test/support/process.ts";
 import { type Comparison, consulOnPath } from "./compare-consul/agents.ts";
 import { compareChecks } from "./compare-consul/checks.ts";
 import { compareIndexes } from "./compare-consul/indexes.ts";

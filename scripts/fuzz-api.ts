@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { TestAgent } from "../test/support/agent.ts";
-import { type RuntimeName, startAgentProcess, toolCommand } from "../test/system/conformance/agent-process.ts";
+import { type RuntimeName, startAgentProcess, toolCommand } from "../test/support/process.ts";
 import { isolate } from "./fuzz-api/isolation.ts";
 import { testDocument } from "./fuzz-api/test-document.ts";
 import { HEADERS, populate, SETTINGS } from "./reference/sample-requests.ts";

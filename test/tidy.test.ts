@@ -309,7 +309,7 @@ test("file names are kebab-case", () => {
 });
 
 test("tests that start agent processes run only under Node", () => {
-  const starts = new Set(["test/system/conformance/agent-process.ts", "test/support/process.ts"]);
+  const starts = new Set(["test/support/subprocess.ts"]);
   const tests = sourcesIn("test");
   // A file also counts as starting agents if it imports one that does.
   for (let size = 0; size !== starts.size;) {

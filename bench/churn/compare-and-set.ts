@@ -2,9 +2,10 @@
 //   node bench/churn/compare-and-set.ts [--side consul=consul] [--runtimes node,bun] [--bytes 40000] [--profile FOLDER]
 import { parseArgs } from "node:util";
 import { processorMs } from "../agent/load.ts";
+import { commandOf } from "../measured.ts";
 import { profileFlags } from "../profile-flags.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
-import { commandOf, Started } from "./agents.ts";
+import { Started } from "./agents.ts";
 
 const { values: flags } = parseArgs({
   options: { ...TURN_FLAGS, bytes: { type: "string", default: "40000" }, profile: { type: "string" } },
@@ -42,5 +43,5 @@ try {
         return { [`${row}, µs`]: (1000 * (processorMs(server.pid) - beforeMs)) / UPDATES };
       });
 } finally {
-  for (const server of servers.values()) await server.stop(flags.profile ? "SIGINT" : "SIGKILL");
+  for (const server of servers.values()) await server.end(flags.profile ? "SIGINT" : "SIGKILL");
 }

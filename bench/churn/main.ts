@@ -4,8 +4,9 @@
 // deleted. `--only cached` instead asks the client agent for 24,000 missing services with `?cached`.
 import { parseArgs } from "node:util";
 import { residentMiB } from "../agent/load.ts";
+import { commandOf } from "../measured.ts";
 import { sidesOf, TURN_FLAGS } from "../turns.ts";
-import { commandOf, probed, Started } from "./agents.ts";
+import { probed, Started } from "./agents.ts";
 
 const { values: flags } = parseArgs({ options: { ...TURN_FLAGS, names: { type: "string" } } });
 const isCached = flags.only === "cached";
@@ -78,6 +79,6 @@ for (const [side, command] of sidesOf(flags)) {
       console.log(`  ${role}: ${sizes[0]} MiB resident, ${sizes[1]} at most, ${sizes[2]} left after a collection`);
     }
   } finally {
-    for (const agent of agents.values()) await agent.stop();
+    for (const agent of agents.values()) await agent.end();
   }
 }

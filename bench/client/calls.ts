@@ -85,5 +85,5 @@ try {
   }
   await measure(`one change among ${TREE_KEYS} followed keys`, TREE_ROUNDS, changeInTree);
 } finally {
-  await Promise.all(agents.map((agent) => agent.stop()));
+  await Promise.all(agents.map((agent) => agent.terminate()));
 }

@@ -54,5 +54,5 @@ try {
     console.log(`${count} keys: median ${own!.toFixed(2)} ms${beside}`);
   }
 } finally {
-  await agent.stop();
+  await agent.terminate();
 }

@@ -53,10 +53,10 @@ async function round(): Promise<Record<string, string>> {
       signal("SIGCONT");
     };
     row["holder paused for 2 s"] = await outcomeOf(pause((name) => holder.kill(name)));
-    row["Raft leader paused for 2 s"] = await outcomeOf(pause((name) => group.leader.signal(name)));
+    row["Raft leader paused for 2 s"] = await outcomeOf(pause((name) => void group.leader.signal(name)));
     const leader = (await group.follower.get("/v1/status/leader")) as string;
     const victim = group.servers.find(({ serverPort }) => leader.endsWith(`:${serverPort}`))!;
-    row["Raft leader killed"] = await outcomeOf(() => victim.stop("SIGKILL"));
+    row["Raft leader killed"] = await outcomeOf(() => victim.end());
     return row;
   } finally {
     for (const child of children) child.kill("SIGKILL");

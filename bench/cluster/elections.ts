@@ -50,16 +50,16 @@ const failedAt = async (server: Member): Promise<string[]> =>
 
 async function pause({ group }: Side): Promise<Figures> {
   const term = await termOf(group);
-  group.leader.signal("SIGSTOP");
+  await group.leader.signal("SIGSTOP");
   await sleep(2000);
-  group.leader.signal("SIGCONT");
+  await group.leader.signal("SIGCONT");
   await sleep(AFTERMATH_MS);
   return { "elections after the leader is paused for 2 s": (await termOf(group)) - term };
 }
 
 async function gossip({ group }: Side): Promise<Figures> {
   const startedMs = performance.now();
-  group.follower.signal("SIGSTOP");
+  await group.follower.signal("SIGSTOP");
   const others = group.servers.filter((server) => server !== group.follower);
   while ((await Promise.all(others.map(failedAt))).flat().length === 0) await sleep(50);
   return { "a member stays paused: ms until gossip declares it failed": performance.now() - startedMs };

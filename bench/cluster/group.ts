@@ -1,12 +1,11 @@
 // Starts and stops a local group of three durable servers that all run the same command, and perhaps a read replica.
-import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { agentPorts, portFlags, type Ports, Subprocess, untilReady } from "../../test/support/subprocess.ts";
 import type { Place } from "../../test/system/clusters/group.ts";
 import { processorMs } from "../agent/load.ts";
-import { freePort, RUN, root } from "../agent/servers.ts";
+import { commandOf, MEASURED } from "../measured.ts";
 import { profileFlags } from "../profile-flags.ts";
 
 const SIZE = 3;
@@ -25,20 +24,19 @@ export interface GroupOptions {
 }
 
 /** One server. */
-export class Member {
+export class Member extends Subprocess {
   readonly base: string;
   readonly serverPort: number;
-  readonly #child: ChildProcess;
 
-  constructor(child: ChildProcess, address: string, httpPort: number, serverPort: number) {
-    this.#child = child;
-    this.base = `http://${address}:${httpPort}`;
-    this.serverPort = serverPort;
+  constructor(address: string, ports: Ports) {
+    super();
+    this.base = `http://${address}:${ports.http}`;
+    this.serverPort = ports.server;
   }
 
   /** CPU time used so far by all threads. */
   get cpuMs(): number {
-    return processorMs(this.#child.pid as number);
+    return processorMs(this.pid);
   }
 
   async get(path: string): Promise<unknown> {
@@ -49,17 +47,6 @@ export class Member {
   async put(path: string, body: string): Promise<boolean> {
     const answer = await fetch(this.base + path, { method: "PUT", body, signal: AbortSignal.timeout(5000) });
     return (await answer.text()).trim() === "true";
-  }
-
-  signal(signal: "SIGSTOP" | "SIGCONT"): void {
-    this.#child.kill(signal);
-  }
-
-  async stop(signal: NodeJS.Signals): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const gone = new Promise((resolve) => this.#child.once("exit", resolve));
-    this.#child.kill(signal);
-    await gone;
   }
 }
 
@@ -89,13 +76,11 @@ export class Group {
     const { profiles, hasReplica = false, places = [], multiplier = 1 } = options;
     const addressOf = (at: number): string => places[at]?.address ?? "127.0.0.1";
     const folder = mkdtempSync(join(tmpdir(), "bench-cluster-"));
-    const start = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
+    const start = commandOf(side, command);
     const isProfiled = profiles !== undefined && (start[0] as string).endsWith("node");
-    const ports = await Promise.all(
-      Array.from({ length: SIZE + Number(hasReplica) }, () => Promise.all([1, 2, 3, 4, 5].map(freePort))),
-    );
+    const ports = await Array.fromAsync({ length: SIZE + Number(hasReplica) }, agentPorts);
     const started = performance.now();
-    const servers = ports.map(([http, dns, server, lan, wan], at) => {
+    const servers = ports.map((own, at) => {
       const home = join(folder, String(at));
       mkdirSync(home);
       const config = join(home, "agent.json");
@@ -111,31 +96,22 @@ export class Group {
         }),
       );
       const profile = isProfiled ? profileFlags(profiles, `${side}-${at}`) : [];
-      const [program, ...first] = [...(places[at]?.enter ?? []), start[0] as string, ...profile];
-      const child = spawn(
-        program as string,
-        [
-          ...first,
-          ...start.slice(1),
-          "agent",
-          "-server",
-          at < SIZE ? `-bootstrap-expect=${SIZE}` : "-read-replica",
-          `-node=s${at}`,
-          `-data-dir=${join(home, "data")}`,
-          ...["bind", "advertise", "client"].map((flag) => `-${flag}=${addressOf(at)}`),
-          `-http-port=${http}`,
-          `-dns-port=${dns}`,
-          `-server-port=${server}`,
-          `-serf-lan-port=${lan}`,
-          `-serf-wan-port=${wan}`,
-          "-grpc-port=-1",
-          `-config-file=${config}`,
-          ...ports.flatMap((others, other) => (other === at ? [] : `-retry-join=${addressOf(other)}:${others[JOIN]}`)),
-          "-retry-interval=1s",
-        ],
-        { stdio: ["ignore", "ignore", "inherit"] },
-      );
-      return new Member(child, addressOf(at), http as number, server as number);
+      const words = [
+        "agent",
+        "-server",
+        at < SIZE ? `-bootstrap-expect=${SIZE}` : "-read-replica",
+        `-node=s${at}`,
+        `-data-dir=${join(home, "data")}`,
+        ...["bind", "advertise", "client"].map((flag) => `-${flag}=${addressOf(at)}`),
+        ...portFlags({ ...own, grpc: -1 }),
+        `-config-file=${config}`,
+        ...ports.flatMap((others, other) =>
+          other === at ? [] : `-retry-join=${addressOf(other)}:${others["serf-lan"]}`,
+        ),
+        "-retry-interval=1s",
+      ];
+      const program = [...(places[at]?.enter ?? []), ...start.toSpliced(1, 0, ...profile)];
+      return new Member(addressOf(at), own).spawn([...program, ...words], MEASURED);
     });
     try {
       const leader = await settled(servers);
@@ -143,7 +119,7 @@ export class Group {
       for (let key = 0; key < KEYS; key++) await leader.put(`/v1/kv/bench/${key}`, "v".repeat(200));
       return new Group(servers, leader, startMs, folder, isProfiled);
     } catch (error) {
-      for (const server of servers) await server.stop("SIGKILL");
+      for (const server of servers) await server.end("SIGKILL");
       throw error;
     }
   }
@@ -152,7 +128,7 @@ export class Group {
    * @param lose takes the leader away, by default with `kill -9`
    * @returns milliseconds until another server acknowledges a write.
    */
-  async failover(lose: () => unknown = () => this.leader.stop("SIGKILL")): Promise<number> {
+  async failover(lose: () => unknown = () => this.leader.end()): Promise<number> {
     const killed = lose();
     const started = performance.now();
     const others = this.servers.filter((server) => server !== this.leader);
@@ -165,37 +141,24 @@ export class Group {
   async stop(): Promise<void> {
     this.isStopped = true;
     // A process writes its profile only if it exits cleanly.
-    for (const server of this.servers) await server.stop(this.#isProfiled ? "SIGINT" : "SIGKILL");
+    for (const server of this.servers) await server.end(this.#isProfiled ? "SIGINT" : "SIGKILL");
     rmSync(this.#folder, { recursive: true, force: true });
   }
 }
 
 /** Writes until a write is acknowledged. */
-async function written(server: Member, group: Group): Promise<void> {
-  const until = performance.now() + SETTLE_MS_MAX;
-  while (performance.now() < until) {
-    if (group.isStopped || (await server.put("/v1/kv/failover", "1").catch(() => false))) return;
-    await sleep(5);
-  }
-  throw new Error(`no write in ${SETTLE_MS_MAX} ms after the leader was lost`);
+function written(server: Member, group: Group): Promise<unknown> {
+  const isDone = async (): Promise<boolean> => group.isStopped || (await server.put("/v1/kv/failover", "1"));
+  return untilReady([], "a write after the leader was lost", isDone, { limitMs: SETTLE_MS_MAX, pauseMs: 5 });
 }
 
-/** Index of the LAN gossip port, which `retry_join` uses, in a server's port list. */
-const JOIN = 3;
-
 /** Waits until all servers agree on a leader that accepts writes, and returns it. */
-async function settled(servers: readonly Member[]): Promise<Member> {
-  const until = performance.now() + SETTLE_MS_MAX;
-  for (;;) {
-    try {
-      const named = new Set(await Promise.all(servers.map((server) => server.get("/v1/status/leader"))));
-      const [address] = named as Set<string>;
-      const leader = servers.find((server) => address?.endsWith(`:${server.serverPort}`));
-      if (named.size === 1 && leader !== undefined && (await leader.put("/v1/kv/ready", "1"))) return leader;
-    } catch {
-      // Not ready yet.
-    }
-    if (performance.now() > until) throw new Error(`no stable leader after ${SETTLE_MS_MAX} ms`);
-    await sleep(100);
-  }
+function settled(servers: readonly Member[]): Promise<Member> {
+  const stableLeader = async (): Promise<Member | false> => {
+    const named = new Set(await Promise.all(servers.map((server) => server.get("/v1/status/leader"))));
+    const [address] = named as Set<string>;
+    const leader = servers.find((server) => address?.endsWith(`:${server.serverPort}`));
+    return named.size === 1 && leader !== undefined && (await leader.put("/v1/kv/ready", "1")) && leader;
+  };
+  return untilReady(servers, "a stable leader", stableLeader, { limitMs: SETTLE_MS_MAX, pauseMs: 100 });
 }

@@ -1,10 +1,9 @@
 // What a TTL, an increment and a take cost beside a plain put, on three durable servers. 32 callers write to the leader.
 //   npm run build && node bench/expiry/costs.ts [--runtimes node,bun,deno] [--rounds 10]
 import { randomBytes } from "node:crypto";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { root, RUN } from "../agent/servers.ts";
+import { commandOf } from "../measured.ts";
 import { HttpCaller } from "../ordinary/callers.ts";
 import { cpuMsOf, type Datacenter, startDatacenter } from "../ordinary/datacenter.ts";
 import { TURN_FLAGS, Turns } from "../turns.ts";
@@ -54,7 +53,7 @@ async function measure(datacenter: Datacenter, name: string, from: number): Prom
 }
 
 for (const runtime of flags.runtimes.split(",")) {
-  const datacenter = await startDatacenter([...RUN[runtime]!, join(root, "dist/cli.js")]);
+  const datacenter = await startDatacenter(commandOf(runtime, null, "dist/cli.js"));
   const sides = new Map([...OPERATIONS.keys()].map((name) => [name, { name, rounds: 0 }]));
   console.log(runtime);
   await new Turns(sides, Number(flags.rounds)).compare((side) => measure(datacenter, side.name, COUNT * side.rounds++));

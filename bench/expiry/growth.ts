@@ -6,8 +6,8 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { root } from "../../test/support/suites.ts";
 import { residentMiB } from "../agent/load.ts";
-import { root } from "../agent/servers.ts";
 import { probed, Started } from "../churn/agents.ts";
 
 const { values: flags } = parseArgs({
@@ -41,5 +41,5 @@ try {
   const { Rows } = JSON.parse(await server.send("GET", "/v1/history/kv/lasting")) as { Rows: unknown[] };
   console.log(`the lasting key's history has ${Rows.length} of its ${REPORTS} writes`);
 } finally {
-  await server.stop();
+  await server.end();
 }

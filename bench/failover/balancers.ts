@@ -33,5 +33,5 @@ export function startBalancer(
   const file = join(dir, "config");
   writeFileSync(file, isNginx ? wholeNginx(config) : config);
   const command = isNginx ? ["nginx", "-p", dir, "-c", file] : ["haproxy", "-db", "-f", file];
-  return { address: `https://127.0.0.1:${port}`, caFile, balancerPid: startProgram(name, command).pid! };
+  return { address: `https://127.0.0.1:${port}`, caFile, balancerPid: startProgram(name, command).pid };
 }

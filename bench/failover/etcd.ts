@@ -1,9 +1,8 @@
 // Three members of etcd with default timings, on the servers' machines, so that the same fault meets both.
-import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../../test/support/eventually.ts";
+import type { Subprocess } from "../../test/support/subprocess.ts";
 import type { Place } from "../../test/system/clusters/group.ts";
 import type { Store } from "./load.ts";
 import { startProgram } from "./programs.ts";
@@ -16,7 +15,7 @@ interface Status {
 export class Etcd {
   readonly urls: readonly string[];
   readonly #places: readonly Place[];
-  readonly #members: ChildProcess[] = [];
+  readonly #members: Subprocess[] = [];
 
   /** @param leader the place whose member must lead */
   static async start(places: readonly Place[], leader: number): Promise<Etcd> {
@@ -38,8 +37,7 @@ export class Etcd {
   }
 
   async stop(at: number, signal: NodeJS.Signals): Promise<void> {
-    this.#members[at]!.kill(signal);
-    await once(this.#members[at]!, "exit");
+    await this.#members[at]!.end(signal);
   }
 
   async restart(at: number): Promise<void> {

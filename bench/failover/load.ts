@@ -3,7 +3,7 @@ import { get } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { eventually } from "../../test/support/eventually.ts";
-import { RUN } from "../agent/servers.ts";
+import { runtimeCommand, RUNTIMES } from "../../test/support/process.ts";
 import { logs, startProgram } from "./programs.ts";
 
 /** Reads from a server that survives. */
@@ -68,7 +68,11 @@ export class Load {
     const { name, runtime, options, caFile } = (this.route = route);
     const words = [join(import.meta.dirname, "serve.ts"), runtime, String(this.#port), JSON.stringify(options)];
     const env = { NODE_EXTRA_CA_CERTS: caFile, DENO_CERT: caFile };
-    this.pid = startProgram(`app ${name}`, [...(RUN[runtime] ?? RUN["node"]!), ...words], env).pid!;
+    this.pid = startProgram(
+      `app ${name}`,
+      [...runtimeCommand(RUNTIMES.find((name) => name === runtime) ?? "node"), ...words],
+      env,
+    ).pid;
     logs.set(`calls ${name}`, () => this.#log);
   }
 

@@ -1,21 +1,19 @@
 // The processes of a trial, with their output and their connections.
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
+import { Subprocess } from "../../test/support/subprocess.ts";
 
 /** What is saved when the trial ends, by name. */
 export const logs: Map<string, () => string> = new Map();
 
 /** The trial fails if the program ends by itself. */
-export function startProgram(name: string, [program, ...words]: readonly string[], env: object = {}): ChildProcess {
+export function startProgram(name: string, command: readonly string[], env: object = {}): Subprocess {
   // Linux shares the CPU among sessions first. Each program has its own, as it would have its own machine.
-  const child = spawn(program!, words, { env: { ...process.env, ...env }, detached: true });
-  let log = logs.get(name)?.() ?? "";
-  logs.set(name, () => log);
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (log += chunk));
-  return child.once("close", () => {
-    if (!child.killed) throw new Error(`${name} has ended:\n${log.slice(-2000)}`);
-  });
+  const program = new Subprocess().spawn(command, { env: { ...process.env, ...env }, isGroup: true, mustRun: true });
+  program.log = logs.get(name)?.() ?? "";
+  logs.set(name, () => program.log);
+  return program;
 }
 
 const LATELY_MS = 3000;

@@ -2,21 +2,23 @@
 // prepared query fails over when the local instances turn critical.
 //   node bench/federation/main.ts [--runtime node|bun|deno] [--delay 10] [--requests 300]
 // `--delay` is the one-way delay in milliseconds. The link is a relay in this process. Its latency is reported too.
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { Agent as HttpAgent, request } from "node:http";
 import { connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { freePorts } from "../../test/support/ports.ts";
-import { childEnvironment, type RuntimeName, runtimeCommand } from "../../test/system/conformance/agent-process.ts";
+import {
+  agentPorts,
+  folderUntilExit,
+  portFlags,
+  type Ports,
+  Subprocess,
+  untilReady,
+} from "../../test/support/subprocess.ts";
+import { commandOf } from "../measured.ts";
 import { Link } from "./link.ts";
 
-const root = fileURLToPath(new URL("../../", import.meta.url));
 const { values: flags } = parseArgs({
   options: {
     runtime: { type: "string", default: "node" },
@@ -39,24 +41,17 @@ const SITES: readonly [Site, Site] = [
 ];
 
 interface Running {
-  readonly child: ChildProcess;
   readonly host: string;
   readonly http: number;
 }
 
-const dir = mkdtempSync(join(tmpdir(), "bench-federation-"));
-const children: ChildProcess[] = [];
+const dir = folderUntilExit("bench-federation-");
+const agents: Subprocess[] = [];
 const links: Link[] = [];
-process.on("exit", () => {
-  for (const child of children) child.kill("SIGKILL");
-  rmSync(dir, { recursive: true, force: true });
-});
 
-function start(site: Site, name: string, ports: readonly number[], words: readonly string[]): Running {
-  const [http, server, lan, wan] = ports as [number, number, number, number];
+function start(site: Site, name: string, ports: Ports, words: readonly string[]): Running {
   const command = [
-    ...runtimeCommand(flags.runtime as RuntimeName),
-    join(root, "agent.ts"),
+    ...commandOf(flags.runtime),
     "agent",
     `-node=${name}`,
     `-datacenter=${site.datacenter}`,
@@ -65,21 +60,12 @@ function start(site: Site, name: string, ports: readonly number[], words: readon
     `-client=${site.near}`,
     `-advertise-wan=${site.far}`,
     "-log-level=warn",
-    "-grpc-port=-1",
-    "-dns-port=-1",
-    `-http-port=${http}`,
-    `-server-port=${server}`,
-    `-serf-lan-port=${lan}`,
-    `-serf-wan-port=${wan}`,
+    ...portFlags({ ...ports, grpc: -1, dns: -1 }),
     "-retry-interval=1s",
     ...words,
   ];
-  const child = spawn(command[0] as string, command.slice(1), {
-    env: childEnvironment(),
-    stdio: ["ignore", "ignore", "inherit"],
-  });
-  children.push(child);
-  return { child, host: site.near, http };
+  agents.push(new Subprocess().spawn(command, { stdio: ["ignore", "ignore", "inherit"] }));
+  return { host: site.near, http: ports.http };
 }
 
 const sockets = new HttpAgent({ keepAlive: true, maxSockets: 1 });
@@ -97,13 +83,8 @@ function send(to: Running, method: string, path: string, body = ""): Promise<{ s
   });
 }
 
-async function until(what: string, test: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + WAIT_MS_MAX;
-  while (!(await test().catch(() => false))) {
-    if (performance.now() > end) throw new Error(`timed out after a minute waiting until ${what}`);
-    await sleep(100);
-  }
-}
+const until = (what: string, holds: () => Promise<boolean>): Promise<true> =>
+  untilReady(agents, what, holds, { limitMs: WAIT_MS_MAX, pauseMs: 100 });
 
 interface Times {
   readonly median: number;
@@ -146,14 +127,13 @@ const show = (name: string, { median, p99 }: Times): void =>
 console.log(`${flags.runtime}, ${delayMs} ms one way, ${requests} sequential requests: median and p99, ms`);
 const bare = await linkAlone();
 show("the link alone, round trip", bare);
-const ports = await freePorts(16);
+const ports = [await agentPorts(), await agentPorts(), await agentPorts()] as const;
 const [a, b] = SITES;
-const portsOf = (at: number): number[] => ports.slice(at * 4, at * 4 + 4);
 for (const [at, site] of SITES.entries())
-  links.push(await Link.open(site.far, site.near, [portsOf(at)[1] as number, portsOf(at)[3] as number], delayMs));
-const first = start(a, "s1", portsOf(0), ["-server", "-bootstrap-expect=1"]);
-start(b, "s2", portsOf(1), ["-server", "-bootstrap-expect=1", `-retry-join-wan=${a.far}:${portsOf(0)[3]}`]);
-const client = start(a, "c1", portsOf(2), [`-retry-join=${a.near}:${portsOf(0)[2]}`]);
+  links.push(await Link.open(site.far, site.near, [ports[at]!.server, ports[at]!["serf-wan"]], delayMs));
+const first = start(a, "s1", ports[0], ["-server", "-bootstrap-expect=1"]);
+start(b, "s2", ports[1], ["-server", "-bootstrap-expect=1", `-retry-join-wan=${a.far}:${ports[0]["serf-wan"]}`]);
+const client = start(a, "c1", ports[2], [`-retry-join=${a.near}:${ports[0]["serf-lan"]}`]);
 await until("dc2 answers through dc1", async () => (await send(first, "PUT", "/v1/kv/k?dc=dc2", "far")).status === 200);
 await until("the client has a server", async () => (await send(client, "PUT", "/v1/kv/k", "near")).status === 200);
 

@@ -1,17 +1,13 @@
 // Benchmarks a pool of real agents on this machine: the time to converge, the idle cost in CPU, memory, calls and
 // bytes, and the time until all members see a killed agent as failed.
 //   node bench/gossip/main.ts [--agents 40] [--servers 3] [--runtime node|bun|deno] [--seconds 60]
-import { spawn, type ChildProcess } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { freePorts } from "../../test/support/ports.ts";
-import { childEnvironment, type RuntimeName, runtimeCommand } from "../../test/system/conformance/agent-process.ts";
+import { agentPorts, folderUntilExit, portFlags, type Ports, Subprocess } from "../../test/support/subprocess.ts";
+import { commandOf } from "../measured.ts";
 
-const root = fileURLToPath(new URL("../../", import.meta.url));
 const { values: flags } = parseArgs({
   options: {
     agents: { type: "string", default: "40" },
@@ -27,9 +23,8 @@ const TICKS_PER_SECOND = 100;
 const KIB = 1024;
 
 interface Running {
-  readonly child: ChildProcess;
+  readonly child: Subprocess;
   readonly base: string;
-  readonly name: string;
 }
 
 interface Usage {
@@ -38,36 +33,23 @@ interface Usage {
   bytes: number;
 }
 
-const dir = mkdtempSync(join(tmpdir(), "bench-gossip-"));
-const running: Running[] = [];
-process.on("exit", () => {
-  for (const { child } of running) child.kill("SIGKILL");
-  rmSync(dir, { recursive: true, force: true });
-});
+const dir = folderUntilExit("bench-gossip-");
 
-async function start(at: number, ports: readonly number[], seeds: readonly number[]): Promise<void> {
+function start(at: number, ports: Ports, seeds: readonly number[]): Running {
   const name = `a${at}`;
-  const [http, server, serf] = ports.slice(at * 3, at * 3 + 3) as [number, number, number];
   const words = [
-    ...runtimeCommand(flags.runtime as RuntimeName),
-    join(root, "agent.ts"),
+    ...commandOf(flags.runtime),
     "agent",
     ...(at < servers ? ["-server", `-bootstrap-expect=${servers}`] : []),
     `-node=${name}`,
     `-data-dir=${join(dir, name)}`,
     "-bind=127.0.0.1",
     "-log-level=warn",
-    "-grpc-port=-1",
-    "-dns-port=-1",
-    "-serf-wan-port=-1",
-    `-http-port=${http}`,
-    `-server-port=${server}`,
-    `-serf-lan-port=${serf}`,
+    ...portFlags({ ...ports, grpc: -1, dns: -1, "serf-wan": -1 }),
     ...seeds.map((port) => `-retry-join=127.0.0.1:${port}`),
     "-retry-interval=1s",
   ];
-  const child = spawn(words[0] as string, words.slice(1), { env: childEnvironment(), stdio: "ignore" });
-  running.push({ child, base: `http://127.0.0.1:${http}`, name });
+  return { child: new Subprocess().spawn(words, { stdio: "ignore" }), base: `http://127.0.0.1:${ports.http}` };
 }
 
 async function json(agent: Running, path: string): Promise<unknown> {
@@ -116,10 +98,10 @@ const residentMiB = ({ child }: Running): number =>
 const mean = (list: readonly number[]): number => list.reduce((sum, each) => sum + each, 0) / list.length;
 const show = (name: string, value: string): void => console.log(`${name.padEnd(58)} ${value}`);
 
-const ports = await freePorts(agents * 3);
-const seeds = Array.from({ length: servers }, (_, at) => ports[at * 3 + 2] as number);
+const ports = await Array.fromAsync({ length: agents }, agentPorts);
+const seeds = ports.slice(0, servers).map((own) => own["serf-lan"]);
 const started = performance.now();
-for (let at = 0; at < agents; at += 1) await start(at, ports, seeds);
+const running = ports.map((own, at) => start(at, own, seeds));
 await until(running, 1, agents);
 show(
   `${agents} ${flags.runtime} agents, ${servers} of them servers: start to full membership, s`,
@@ -139,7 +121,7 @@ show("resident memory of an agent, MiB", mean(running.map(residentMiB)).toFixed(
 const failed = mean(await Promise.all(running.map((agent) => members(agent, 4))));
 show("members wrongly marked as failed, mean", failed.toFixed(2));
 const victim = running.at(-1) as Running;
-victim.child.kill("SIGKILL");
+void victim.child.end();
 const others = running.filter((agent) => agent !== victim);
 show("from kill -9 of a client to failed at all others, s", ((await until(others, 4, 1)) / 1000).toFixed(1));
 process.exit(0);

@@ -4,12 +4,10 @@
 // One listener on loopback answers for all scripted members, and closes each connection, as a new member would need a
 // new one. It probes each agent once a second and returns each of its exchanges of state, which is a member's average
 // share. There is no gossip key. CPU time is that of the agent's whole process, from Linux's /proc.
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,8 +19,7 @@ import { decodeRequest, encodeAnswer, encodeRequest } from "../../src/codec/goss
 import type { Request } from "../../src/gossip/types.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { ScriptedMembers } from "../../test/gossip/scripted-members.ts";
-import { freePorts } from "../../test/support/ports.ts";
-import { childEnvironment } from "../../test/system/conformance/agent-process.ts";
+import { agentPorts, folderUntilExit, portFlags, type Ports, Subprocess } from "../../test/support/subprocess.ts";
 import { ENVELOPE_BYTES, fleetRecord } from "./fleet.ts";
 
 const { values: flags } = parseArgs({
@@ -37,39 +34,27 @@ const SCOPE = { kind: "lan", datacenter: "dc1" } as const;
 
 interface Agent {
   readonly name: string;
-  readonly child: ChildProcess;
+  readonly child: Subprocess;
   readonly http: number;
   readonly serf: number;
   sent: number;
 }
 
-const dir = mkdtempSync(join(tmpdir(), "bench-scripted-"));
-const children: ChildProcess[] = [];
-process.on("exit", () => {
-  for (const child of children) child.kill("SIGKILL");
-  rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
-});
-for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+const dir = folderUntilExit("bench-scripted-");
 
-function start(name: string, [http, port, serf]: number[], seed: number): Agent {
+function start(name: string, ports: Ports, seed: number): Agent {
   const words = [
     ...(name === "server" ? ["-server", "-bootstrap-expect=1"] : []),
     `-node=${name}`,
-    `-data-dir=${join(dir, String(http))}`,
+    `-data-dir=${join(dir, String(ports.http))}`,
     "-bind=127.0.0.1",
     "-log-level=warn",
-    "-grpc-port=-1",
-    "-dns-port=-1",
-    "-serf-wan-port=-1",
-    `-http-port=${http}`,
-    `-server-port=${port}`,
-    `-serf-lan-port=${serf}`,
+    ...portFlags({ ...ports, grpc: -1, dns: -1, "serf-wan": -1 }),
     `-retry-join=127.0.0.1:${seed}`,
     "-retry-interval=1s",
   ];
-  const child = spawn(process.execPath, [flags.tool, "agent", ...words], { env: childEnvironment(), stdio: "ignore" });
-  children.push(child);
-  return { name, child, http: http!, serf: serf!, sent: 0 };
+  const child = new Subprocess().spawn([process.execPath, flags.tool, "agent", ...words], { stdio: "ignore" });
+  return { name, child, http: ports.http, serf: ports["serf-lan"], sent: 0 };
 }
 
 function call(agent: Agent, message: Request): void {
@@ -89,7 +74,8 @@ function cpuMs({ child }: Agent): number {
   return ns.reduce((sum, each) => sum + each, 0) / 1e6;
 }
 
-async function measure(size: number, ports: number[]): Promise<string[]> {
+async function measure(size: number): Promise<string[]> {
+  const ports = { server: await agentPorts(), client: await agentPorts() };
   const agents: Agent[] = [];
   const listener = createServer(async (incoming, response) => {
     const bytes = await buffer(incoming);
@@ -105,7 +91,7 @@ async function measure(size: number, ports: number[]): Promise<string[]> {
   const { port } = listener.address() as AddressInfo;
   const records = Array.from({ length: size - 2 }, (_, at) => ({ ...fleetRecord(at), address: `127.0.0.1:${port}` }));
   const scripted = new ScriptedMembers(records);
-  agents.push(start("server", ports.slice(0, 3), port), start("client", ports.slice(3), ports[2]!));
+  agents.push(start("server", ports.server, port), start("client", ports.client, ports.server["serf-lan"]));
   setInterval(() => {
     for (const agent of agents)
       call(agent, { type: "ping", from: records[0]!.name, target: agent.name, updates: [], received: 0 });
@@ -130,7 +116,6 @@ async function measure(size: number, ports: number[]): Promise<string[]> {
 
 const sizes = flags.members.split(",").map(Number);
 if (!sizes.every((size) => Number.isInteger(size) && size > 2)) throw new Error("--members lists sizes of at least 3");
-const ports = await freePorts(6 * sizes.length);
-const results = await Promise.all(sizes.map((size, at) => measure(size, ports.slice(6 * at, 6 * at + 6))));
+const results = await Promise.all(sizes.map(measure));
 console.log(results.flat().join("\n"));
 process.exit(0);

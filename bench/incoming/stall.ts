@@ -1,6 +1,6 @@
 // Measures how long a request holds up a server's other clients. It needs Linux.
 import { readFileSync } from "node:fs";
-import { type AgentProcess, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
+import { type AgentProcess, startAgentProcess } from "../../test/support/process.ts";
 
 const TOKEN = "00000000-1111-2222-3333-444444444444";
 /** The headers of a client that may do everything. */

@@ -1,10 +1,9 @@
 // One durable server with a large catalog and many keys, on a core of its own. It needs Linux.
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type AgentProcess, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
-import { RUN, root } from "../agent/servers.ts";
+import { type AgentProcess, startAgentProcess } from "../../test/support/process.ts";
 import { ask, download, fill, transact } from "../cluster/fill.ts";
+import { commandOf } from "../measured.ts";
 import { profileFlags } from "../profile-flags.ts";
 
 const INSTANCES_A_NODE = 5;
@@ -38,7 +37,7 @@ export class Datacenter {
 
   /** @param command null runs this version on the runtime `side`. */
   static async start(side: string, command: string | null, nodes: number): Promise<Datacenter> {
-    const words = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
+    const words = commandOf(side, command);
     const program = [...PINNED, ...words];
     return new Datacenter(program, await startAgentProcess(program, OPTIONS), nodes);
   }
@@ -48,7 +47,7 @@ export class Datacenter {
    * @param flags for its runtime.
    */
   async restart(flags: readonly string[] = []): Promise<number> {
-    await this.server.kill?.();
+    await this.server.kill();
     const startedMs = performance.now();
     this.server = await startAgentProcess(this.#program.toSpliced(PINNED.length + 1, 0, ...flags), {
       ...OPTIONS,

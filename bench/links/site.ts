@@ -1,11 +1,12 @@
 // The secured agents of one trial, each in its own network namespace without a way out, and the links between them.
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { execFile } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { USER_ENVIRONMENT } from "../../test/support/environment.ts";
+import { Subprocess, untilReady } from "../../test/support/subprocess.ts";
 import type { Place } from "../../test/system/clusters/group.ts";
 import { Network } from "../../test/system/clusters/network.ts";
 import { Links } from "../../test/system/slow-links/links.ts";
@@ -14,22 +15,11 @@ const PLACES = 5;
 const WAIT_MS_MAX = 240_000;
 const TOKEN = randomUUID();
 const KEY = randomBytes(32).toString("base64");
-const ENV = { ...process.env, CHECKPOINT_DISABLE: "1", DENO_NO_UPDATE_CHECK: "1", CONSUL_HTTP_TOKEN: TOKEN };
-
-const running = new Set<ChildProcess>();
-process.on("exit", () => {
-  for (const child of running) child.kill("SIGKILL");
-});
+const ENV = { ...USER_ENVIRONMENT, CONSUL_HTTP_TOKEN: TOKEN };
 
 /** Repeats `holds` until it returns something true. */
-export async function until<T>(what: string, holds: () => Promise<T>): Promise<T> {
-  let failure: unknown = "it did not hold";
-  for (const endMs = performance.now() + WAIT_MS_MAX; performance.now() < endMs; await sleep(200)) {
-    const result = await holds().catch((error: unknown) => void (failure = error));
-    if (result) return result;
-  }
-  throw new Error(`${what}: ${String(failure)}`);
-}
+export const until = <T>(what: string, holds: () => Promise<T>): Promise<T> =>
+  untilReady([], what, holds, { limitMs: WAIT_MS_MAX, pauseMs: 200 });
 
 /** One agent. The benchmark reaches it over a perfect link. */
 export class Agent {
@@ -58,7 +48,7 @@ export class Site {
   readonly dir: string = mkdtempSync(join(tmpdir(), "bench-links-"));
   readonly #command: readonly string[];
   readonly #network: Network;
-  readonly #children: ChildProcess[] = [];
+  readonly #children: Subprocess[] = [];
 
   static async open(command: readonly string[]): Promise<Site> {
     const network = Network.make(PLACES);
@@ -112,10 +102,8 @@ export class Site {
       ...config,
     };
     writeFileSync(join(this.dir, `${name}.json`), JSON.stringify(settings));
-    const [program, ...words] = [...place.enter, ...this.#command, "agent", `-config-file=${name}.json`];
-    const child = spawn(program!, words, { cwd: this.dir, env: ENV, stdio: "ignore" });
-    running.add(child);
-    this.#children.push(child);
+    const command = [...place.enter, ...this.#command, "agent", `-config-file=${name}.json`];
+    this.#children.push(new Subprocess().spawn(command, { cwd: this.dir, env: ENV, stdio: "ignore" }));
     return new Agent(place);
   }
 
@@ -125,7 +113,7 @@ export class Site {
   }
 
   async close(): Promise<void> {
-    for (const child of this.#children) if (running.delete(child)) child.kill("SIGKILL");
+    await Promise.all(this.#children.map((child) => child.end()));
     await this.links.stop();
     this.#network.remove();
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 5 });

@@ -1,15 +1,20 @@
 // Three durable servers and a client agent on loopback, with default timings. A side whose program is etcd has three
 // members. Costs are read from /proc, so a side must be the program itself, and not a launcher that starts it.
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
-import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-
-const PORT_NAMES = ["http", "dns", "server", "serf-lan", "serf-wan"] as const;
-export type Ports = Record<(typeof PORT_NAMES)[number], number>;
+import { USER_ENVIRONMENT } from "../../test/support/environment.ts";
+import {
+  agentPorts,
+  folderUntilExit,
+  portFlags,
+  type Ports,
+  type Ready,
+  Subprocess,
+  untilReady,
+} from "../../test/support/subprocess.ts";
 
 const SERVERS = 3;
 const READY_MS_MAX = 90_000;
@@ -19,16 +24,9 @@ const SETTINGS = {
   limits: { http_max_conns_per_client: 4000 },
   disable_update_check: true,
 };
-/** Keeps programs from looking for updates. */
-export const ENV: NodeJS.ProcessEnv = {
-  ...process.env,
-  CHECKPOINT_DISABLE: "1",
-  DENO_NO_UPDATE_CHECK: "1",
-  DO_NOT_TRACK: "1",
-};
 
 /** Holds all data directories. */
-export const folder: string = mkdtempSync(join(tmpdir(), "bench-ordinary-"));
+export const folder: string = folderUntilExit("bench-ordinary-");
 const settingsFile = join(folder, "agent.json");
 writeFileSync(settingsFile, JSON.stringify(SETTINGS));
 
@@ -51,36 +49,19 @@ export function secure([program, ...first]: readonly string[]): void {
   writeFileSync(settingsFile, JSON.stringify({ ...SETTINGS, ...secured }));
 }
 
+const LOG_CHARS_MAX = 4000;
 const running = new Set<Program>();
-process.on("exit", () => {
-  for (const program of running) void program.kill();
-  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
-});
-for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 
-/** One agent, or one member of etcd. */
-export class Program {
+/** One agent, or one member of etcd. The benchmark fails if it ends by itself. */
+export class Program extends Subprocess {
   readonly ports: Ports;
-  /** The end of its output. */
-  log = "";
-  readonly #child: ChildProcess;
-  readonly #ended: Promise<unknown>;
   readonly #threadNs = new Map<string, number>();
 
   constructor(command: readonly string[], ports: Ports) {
+    super(LOG_CHARS_MAX);
     this.ports = ports;
-    this.#child = spawn(command[0]!, command.slice(1), { env: ENV, stdio: ["ignore", "pipe", "pipe"] });
-    this.#ended = once(this.#child, "exit").finally(() => running.delete(this));
-    for (const stream of [this.#child.stdout!, this.#child.stderr!])
-      stream.on("data", (chunk: Buffer) => (this.log = (this.log + chunk.toString()).slice(-2000)));
-    this.#child.on("close", () => {
-      if (!this.#child.killed) throw new Error(`${command.join(" ")} has ended:\n${this.log}`);
-    });
+    this.spawn(command, { env: USER_ENVIRONMENT, mustRun: true });
     running.add(this);
-  }
-
-  get pid(): number {
-    return this.#child.pid!;
   }
 
   /** The CPU time of its threads. The process's own counter has steps of 10 ms, which are too large for a slice. */
@@ -109,8 +90,8 @@ export class Program {
   }
 
   async kill(): Promise<void> {
-    this.#child.kill("SIGKILL");
-    await this.#ended;
+    running.delete(this);
+    await this.end();
   }
 }
 
@@ -128,7 +109,7 @@ export const cpuMsOf = ({ all }: Datacenter): number => all.reduce((sum, { cpuMs
 
 export async function startDatacenter(command: readonly string[]): Promise<Datacenter> {
   const home = mkdtempSync(join(folder, "data-"));
-  const ports = [newPorts(), newPorts(), newPorts(), newPorts()];
+  const ports = [await agentPorts(), await agentPorts(), await agentPorts(), await agentPorts()];
   return await (isEtcd(command)
     ? startEtcd(command, home, ports.slice(0, SERVERS))
     : startAgents(command, home, ports));
@@ -136,7 +117,7 @@ export async function startDatacenter(command: readonly string[]): Promise<Datac
 
 /** The time from the start of a development agent to its first write. */
 export async function devStartMs(command: readonly string[]): Promise<number> {
-  const ports = newPorts();
+  const ports = await agentPorts();
   const startedMs = performance.now();
   const agent = startAgent(command, ports, ["-dev", "-node=dev"]);
   await until("first write", () => agent.ask("PUT", "/v1/kv/ready", 1), 5);
@@ -196,9 +177,7 @@ export function startAgent(command: readonly string[], ports: Ports, flags: read
 
 /** The addresses, ports and settings of an agent. */
 export function commonFlags(ports: Ports): string[] {
-  const common = ["-bind=127.0.0.1", "-client=127.0.0.1", `-config-file=${settingsFile}`];
-  const portFlags = PORT_NAMES.map((name) => `-${name}-port=${ports[name]}`);
-  return [...common, ...portFlags];
+  return ["-bind=127.0.0.1", "-client=127.0.0.1", `-config-file=${settingsFile}`, ...portFlags(ports)];
 }
 
 async function startEtcd(command: readonly string[], home: string, ports: readonly Ports[]): Promise<Datacenter> {
@@ -224,15 +203,7 @@ async function startEtcd(command: readonly string[], home: string, ports: readon
   return { all, leader, client: null };
 }
 
-/** Below the ephemeral ports, which the connections of other agents could take before a slow agent listens. */
-let nextPort = 21_000;
-
-export const newPorts = (): Ports => Object.fromEntries(PORT_NAMES.map((name) => [name, nextPort++])) as Ports;
-
-export async function until<T>(what: string, look: () => Promise<T>, pauseMs = 50): Promise<NonNullable<T>> {
-  for (const endMs = performance.now() + READY_MS_MAX; performance.now() < endMs; await sleep(pauseMs)) {
-    const found = await look().catch(() => null);
-    if (found) return found;
-  }
-  throw new Error(`no ${what} after ${READY_MS_MAX} ms\n${[...running].map(({ log }) => log).join("\n")}`);
+/** Waits until `look` finds something. A failure shows the logs of all programs. */
+export function until<T>(what: string, look: () => Promise<T>, pauseMs = 50): Promise<Ready<T>> {
+  return untilReady([...running], what, look, { limitMs: READY_MS_MAX, pauseMs });
 }

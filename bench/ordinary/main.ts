@@ -8,10 +8,9 @@
 // `--fresh` also measures the first round of each row. Only in the first row of a group are the agents wholly new.
 // `--only put-keyed` compares puts with an idempotency key to plain ones. Every side must take such keys.
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { root, RUN } from "../agent/servers.ts";
+import { commandOf } from "../measured.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
 import {
   cpuMsOf,
@@ -45,9 +44,7 @@ const rounds = Number(flags.rounds);
 const names = ["start", "put-keyed", ...Object.values(GROUPS).flatMap(Object.keys)];
 const chosen = flags.only === "" ? names.filter((name) => name !== "put-keyed") : flags.only.split(",");
 for (const name of chosen) if (!names.includes(name)) throw new Error(`No row is named ${name}. Use ${names.join()}.`);
-const commands = [...sidesOf(flags)].map(
-  ([side, command]) => [side, command?.split(" ") ?? [...RUN[side]!, join(root, "dist/cli.js")]] as const,
-);
+const commands = [...sidesOf(flags)].map(([side, command]) => [side, commandOf(side, command, "dist/cli.js")] as const);
 
 /** The device's own counter. That of a process counts a whole large page of the cache for each byte that it changes. */
 function deviceBytes(): number {
@@ -138,7 +135,7 @@ async function compareKeyForms(side: string, command: readonly string[]): Promis
   await Promise.all([...forms.values()].flatMap(([, { all }]) => all.map((each) => each.kill())));
 }
 
-if (flags.secured) secure([...RUN["node"]!, join(root, "dist/cli.js")]);
+if (flags.secured) secure(commandOf("node", null, "dist/cli.js"));
 if (chosen.includes("start"))
   await new Turns(new Map(commands), rounds).compare(async (command): Promise<Record<string, number>> =>
     isEtcd(command) ? {} : { "start of agent -dev, ms": await devStartMs(command) },

@@ -5,7 +5,9 @@ import { openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { ENV, folder, type Ports } from "../ordinary/datacenter.ts";
+import { USER_ENVIRONMENT } from "../../test/support/environment.ts";
+import type { Ports } from "../../test/support/subprocess.ts";
+import { folder } from "../ordinary/datacenter.ts";
 
 const RESTART_MS = 2000;
 
@@ -92,7 +94,7 @@ export class Container {
     if (this.#isStopped) return;
     const { millicores, mib, command, died } = this.#options;
     const child = spawn(supervisor, [String(millicores), String(mib), ...command], {
-      env: ENV,
+      env: USER_ENVIRONMENT,
       stdio: ["ignore", this.#logFile, this.#logFile, "pipe"],
     });
     this.#child = child;

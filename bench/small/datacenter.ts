@@ -1,7 +1,8 @@
 // A secured datacenter of agents with limits, and the record of what goes wrong in it.
 import { mkdirSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { commonFlags, folder, newPorts, secure, until } from "../ordinary/datacenter.ts";
+import { agentPorts } from "../../test/support/subprocess.ts";
+import { commonFlags, folder, secure, until } from "../ordinary/datacenter.ts";
 import { Container } from "./container.ts";
 import type { Figures, Order, Settings } from "./settings.ts";
 
@@ -47,8 +48,8 @@ export class SmallDatacenter {
   /** Starts the agents, and leaves them boosted. */
   async form(): Promise<void> {
     const { servers, clients } = this.settings;
-    for (let n = 0; n < servers; n++) this.add("server", `-bootstrap-expect=${servers}`);
-    for (let n = 0; n < clients; n++) this.add("client");
+    for (let n = 0; n < servers; n++) await this.add("server", `-bootstrap-expect=${servers}`);
+    for (let n = 0; n < clients; n++) await this.add("client");
     this.boost(true);
     for (const each of this.all) {
       await retried(`first write at ${each.name}`, () => each.ask("PUT", "kv/ready", 1));
@@ -56,10 +57,10 @@ export class SmallDatacenter {
     }
   }
 
-  add(role: "server" | "client", ...flags: string[]): Container {
+  async add(role: "server" | "client", ...flags: string[]): Promise<Container> {
     const peers = role === "server" ? this.servers : this.clients;
     const name = `${role}-${peers.length}`;
-    const ports = newPorts();
+    const ports = await agentPorts();
     const joins = this.servers.map((each) => `-retry-join=127.0.0.1:${each.ports["serf-lan"]}`);
     const own = [`-server=${role === "server"}`, `-node=${name}`, `-data-dir=${join(folder, name)}`, ...flags];
     const container = new Container({

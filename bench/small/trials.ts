@@ -108,8 +108,8 @@ export async function snapshot(datacenter: SmallDatacenter, figures: Figures): P
     const reply = await (await datacenter.leader()).send("GET", "snapshot", undefined, TRANSFER_MS_MAX);
     saved = new Uint8Array(await reply.arrayBuffer());
   });
-  await step("join", () => {
-    datacenter.add("server");
+  await step("join", async () => {
+    await datacenter.add("server");
     return caughtUp("joined");
   });
   await step("restore", async () => {

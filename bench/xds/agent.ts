@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../../test/support/eventually.ts";
-import { type AgentProcess, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
+import { type AgentProcess, startAgentProcess } from "../../test/support/process.ts";
 import { ROOT, send } from "../incoming/stall.ts";
 
 /** A path from this folder. */

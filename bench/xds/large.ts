@@ -9,7 +9,7 @@ import { encodeRequest } from "../../test/features/mesh/xds/fake-client.ts";
 import { LARGE_SCENES, type LargeScene, requestsOf } from "../../test/features/mesh/xds/large-scenes.ts";
 import { ADS, frame } from "../../test/runtimes/node/grpc/client.ts";
 import { freePorts } from "../../test/support/ports.ts";
-import type { AgentProcess } from "../../test/system/conformance/agent-process.ts";
+import type { AgentProcess } from "../../test/support/process.ts";
 import { send } from "../incoming/stall.ts";
 import { cpuMs, here, memoryOf, put, start, TOKEN, turnOf, untilIdle } from "./agent.ts";
 
@@ -47,7 +47,7 @@ async function withAgent(name: string, words: string[], use: (agent: AgentProces
     console.log(name.padEnd(34) + (/out of memory/.test(agent.log()) ? "out of memory" : String(error).slice(0, 200)));
   } finally {
     for (const session of sessions) session.destroy();
-    await agent.kill!();
+    await agent.kill();
     await agent.stop();
   }
 }

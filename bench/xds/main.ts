@@ -7,7 +7,7 @@
 import { parseArgs } from "node:util";
 import { within } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/ports.ts";
-import type { AgentProcess } from "../../test/system/conformance/agent-process.ts";
+import type { AgentProcess } from "../../test/support/process.ts";
 import { send } from "../incoming/stall.ts";
 import { quantile, TURN_FLAGS, Turns } from "../turns.ts";
 import { cpuMs, here, memoryOf, put, start, TOKEN, turnOf, untilIdle } from "./agent.ts";

@@ -6,7 +6,7 @@ import {
   type RuntimeName,
   startAgentProcess,
   toolCommand,
-} from "../../test/system/conformance/agent-process.ts";
+} from "../../test/support/process.ts";
 
 /** What the command line says. */
 export interface Settings {

@@ -6,8 +6,8 @@ import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { listen } from "../../runtimes/node/sockets/open-port.ts";
+import { childEnvironment } from "../support/process.ts";
 import { checkSize } from "../support/sizes.ts";
-import { childEnvironment } from "../system/conformance/agent-process.ts";
 
 const root = new URL("../../", import.meta.url);
 const PROGRAM = `

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { temporaryDir } from "../support/eventually.ts";
-import { childEnvironment, RUNTIMES, toolCommand } from "../system/conformance/agent-process.ts";
+import { childEnvironment, RUNTIMES, toolCommand } from "../support/process.ts";
 
 for (const runtime of RUNTIMES)
   test(`init and new worker print their next steps for cmd and PowerShell (${runtime})`, async (t) => {

@@ -8,13 +8,12 @@ import { buffer } from "node:stream/consumers";
 import { after, before, test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { type AgentProcess, RUNTIMES, startAgent } from "../support/process.ts";
-import { childEnvironment, runtimeCommand } from "../system/conformance/agent-process.ts";
+import { type AgentProcess, childEnvironment, runtimeCommand, RUNTIMES, startAgent } from "../support/process.ts";
 
 const CHILD = fileURLToPath(new URL("connections-child.ts", import.meta.url));
 let agent: AgentProcess;
 before(async () => (agent = await startAgent()));
-after(() => agent.stop());
+after(() => agent.terminate());
 
 /** Runs a scenario. After a read of the key "forget", the proxy ignores its connections so far, as a NAT does. */
 async function run(t: TestContext, runtime: (typeof RUNTIMES)[number], scenario: string): Promise<void> {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { WAIT_MS_MAX } from "../support/eventually.ts";
-import { childEnvironment, runtimeCommand, RUNTIMES } from "../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, RUNTIMES } from "../support/process.ts";
 
 for (const runtime of RUNTIMES)
   test(`on ${runtime}, a process lives while it holds something, and ends after close although a lock waits`, async () => {

@@ -25,7 +25,7 @@ test("lookups and calls succeed while the agent is down, and the client reconnec
     const web = consul.discover("web");
     const flag = consul.kv.follow("flag", json<boolean>());
     await Promise.all([web.ready(), flag.ready()]);
-    await first.kill9();
+    await first.kill();
     await eventually("the client knows that nobody is there", () => web.lookup().error !== null);
     const { ageMs } = web.lookup();
     for (let call = 0; call < CALLS; call += 1) {
@@ -40,8 +40,8 @@ test("lookups and calls succeed while the agent is down, and the client reconnec
     await eventually("changes come again", () => flag.lookup().value === false);
   } finally {
     await consul.close();
-    await first.kill9();
-    await second?.kill9();
+    await first.kill();
+    await second?.kill();
     service.closeAllConnections();
     service.close();
     dir.remove();

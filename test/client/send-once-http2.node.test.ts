@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
-import { childEnvironment, runtimeCommand } from "../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand } from "../support/process.ts";
 import { http2Proxy } from "./http2-proxy.ts";
 
 const CHILD = join(import.meta.dirname, "send-once-http2-child.ts");

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
-import { childEnvironment, runtimeCommand, type RuntimeName } from "../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, type RuntimeName } from "../support/process.ts";
 import { breakingProxy } from "./breaking-proxy.ts";
 
 const CHILD = fileURLToPath(new URL("send-once-child.ts", import.meta.url));

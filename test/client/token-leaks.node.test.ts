@@ -8,13 +8,7 @@ import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { createClient } from "../../src/client/index.ts";
-import {
-  childEnvironment,
-  runtimeCommand,
-  RUNTIMES,
-  startAgentProcess,
-  toolCommand,
-} from "../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, RUNTIMES, startAgentProcess, toolCommand } from "../support/process.ts";
 
 const CHILD = fileURLToPath(new URL("token-leaks-child.ts", import.meta.url));
 

@@ -7,8 +7,14 @@ import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { WAIT_MS_MAX } from "../support/eventually.ts";
-import { type AgentProcess, type RuntimeName, RUNTIMES, startAgent, temporaryDir } from "../support/process.ts";
-import { runtimeCommand } from "../system/conformance/agent-process.ts";
+import {
+  type AgentProcess,
+  runtimeCommand,
+  type RuntimeName,
+  RUNTIMES,
+  startAgent,
+  temporaryDir,
+} from "../support/process.ts";
 import { bundleClient, bundleLastClient } from "./client-builds.ts";
 
 const CHILD = fileURLToPath(new URL("two-builds-child.ts", import.meta.url));
@@ -27,7 +33,7 @@ describe("two builds of the client in one process", { concurrency: true }, () =>
     bundles.last = await bundleLastClient(dir.path);
   });
   after(async () => {
-    await agent.stop();
+    await agent.terminate();
     dir.remove();
   });
 

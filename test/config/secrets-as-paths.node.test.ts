@@ -137,7 +137,7 @@ for (const path of SETTINGS)
     }
     const args = path.startsWith("tls.grpc.") ? [`-grpc-tls-port=${(await freePorts(1))[0]}`] : [];
     const started = await launchAgent({ config: settingsWith(path, PEM), args });
-    t.after(() => started.kill9());
+    t.after(() => started.kill());
     await eventually("an error that hides the value", () => {
       assertHidden(started.log(), PEM, "the agent");
       return started.log().includes("<hidden>");

@@ -21,7 +21,7 @@ const skip = browser === null && "there is no Chromium here: apt-get install chr
 for (const runtime of RUNTIMES)
   test(`a page under a foreign name can neither read nor write an agent on ${runtime}`, { skip }, async (t) => {
     const agent = await startAgent({ runtime });
-    t.after(() => agent.stop());
+    t.after(() => agent.terminate());
     await agent.send("PUT", "/v1/kv/a", "1");
     assert.deepEqual(await whatPasses(browser!, `http://evil.example:${agent.ports.http}`), []);
     assert.equal((await whatPasses(browser!, `http://web.service.consul:${agent.ports.http}`)).length, ATTEMPTS);
@@ -58,7 +58,7 @@ test("curl and the fetch of each runtime may use any name, also for a range", as
     const options = { method: asked.method, headers, agent: false };
     asked.pipe(request(agent.base + asked.url, options, (late) => late.pipe(reply.writeHead(late.statusCode!))));
   });
-  t.after(() => Promise.all([renamer.close(), agent.stop()]));
+  t.after(() => Promise.all([renamer.close(), agent.terminate()]));
   await once(renamer.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(renamer.address() as AddressInfo).port}/v1/kv/a`;
   const script = `(async () => {

@@ -54,6 +54,6 @@ if (import.meta.main) {
     for (const name of ["evil.example", "devbox"])
       console.log(name, (await whatPasses(browser, `http://${name}:${agent.ports.http}`)).length);
   } finally {
-    await Promise.all([browser.close(), agent.stop()]);
+    await Promise.all([browser.close(), agent.terminate()]);
   }
 }

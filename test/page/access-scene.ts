@@ -1,7 +1,7 @@
 // One server with a few ACL records of every kind, for the tests and the pictures of the view Access.
 import { rootCertificates } from "node:tls";
 import { eventually } from "../support/eventually.ts";
-import type { AgentProcess } from "../system/conformance/agent-process.ts";
+import type { AgentProcess } from "../support/process.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 
 export const ACL: Record<string, unknown> = {

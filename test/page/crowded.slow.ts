@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
-import type { AgentProcess } from "../system/conformance/agent-process.ts";
+import type { AgentProcess } from "../support/process.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { send, startPageAgent } from "./scene.ts";
 

@@ -6,7 +6,7 @@ import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { serveLocally } from "../../runtimes/node/cli/ui-command-server.ts";
 import { eventually } from "../support/eventually.ts";
-import { type AgentProcess, childEnvironment, toolCommand } from "../system/conformance/agent-process.ts";
+import { type AgentProcess, childEnvironment, toolCommand } from "../support/process.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { database, fillCatalog, send, startPageAgent } from "./scene.ts";
 

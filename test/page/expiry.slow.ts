@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../support/eventually.ts";
-import type { AgentProcess } from "../system/conformance/agent-process.ts";
+import type { AgentProcess } from "../support/process.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 

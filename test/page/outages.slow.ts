@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { eventually, startAgent } from "../support/process.ts";
-import { freePorts } from "../support/ports.ts";
+import { agentPorts } from "../support/subprocess.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent, startThreeServers } from "./scene.ts";
 
@@ -32,9 +32,8 @@ test("the web page follows a leader change, and reports a missing leader or agen
   await visitor.sees("green", ".code");
 
   await watched.stop();
-  const [dns = 0, server = 0, serfLan = 0, serfWan = 0] = await freePorts(4);
-  const returned = await startAgent({ ports: { http: watched.ports.http as number, dns, server, serfLan, serfWan } });
-  t.after(() => returned.stop());
+  const returned = await startAgent({ ports: { ...(await agentPorts()), http: watched.ports.http } });
+  t.after(() => returned.terminate());
   await write("red");
   await visitor.sees("red", ".code");
   await visitor.sees("Edit", ".head");
@@ -51,7 +50,7 @@ test("a view that was opened while the agent hung loads once it is back, without
   process.kill(agent.pid as number, "SIGSTOP");
   await Promise.all([visitor.page.waitForRequest(/page-\w+\.js/), visitor.click("link", "Cluster")]);
   await visitor.click("link", "Now");
-  await agent.kill!();
+  await agent.kill();
   await visitor.sees(/Disconnected/, "header");
   agent = await startPageAgent({ role: "client", args, after: agent });
   await visitor.sees(/^Live$/, ".live");

@@ -3,12 +3,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { buildPage } from "../../scripts/page.ts";
 import { eventually } from "../support/eventually.ts";
-import {
-  type AgentProcess,
-  type AgentProcessOptions,
-  startAgentProcess,
-  toolCommand,
-} from "../system/conformance/agent-process.ts";
+import { type AgentProcess, type AgentProcessOptions, startAgentProcess, toolCommand } from "../support/process.ts";
 
 export const ROOT_TOKEN = "5b1e7f0a-1c2d-4e3f-8a9b-0c1d2e3f4a5b";
 export const database = (max: number, host = "postgres.service.consul"): string =>
@@ -47,13 +42,13 @@ export async function startPageAgent(options: AgentProcessOptions = {}): Promise
 }
 
 /** The leader comes first. They stop with the test. */
-export async function startThreeServers(t: TestContext): Promise<(Omit<AgentProcess, "kill"> & { kill(): void })[]> {
+export async function startThreeServers(t: TestContext): Promise<AgentProcess[]> {
   const start = async (node: string, ...args: string[]) => {
     const config = { autopilot: { server_stabilization_time: "100ms", cleanup_dead_servers: false } };
     // The role "client" gives it a data directory instead of -dev.
     const agent = await startPageAgent({ node, role: "client", config, args: ["-server", "-ui", ...args] });
     t.after(() => agent.stop());
-    return { ...agent, node, kill: () => process.kill(agent.pid as number, "SIGKILL") };
+    return { ...agent, node };
   };
   const first = await start("s1", "-bootstrap-expect=1");
   const others = await Promise.all(

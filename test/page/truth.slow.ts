@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test, type TestContext } from "node:test";
 import type { Browser } from "playwright-core";
 import { eventually } from "../support/eventually.ts";
-import type { AgentProcess } from "../system/conformance/agent-process.ts";
+import type { AgentProcess } from "../support/process.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 

@@ -7,7 +7,7 @@ import type { Browser } from "playwright-core";
 import { consulVersion, Lab } from "../features/migration/consul/lab.ts";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../support/eventually.ts";
-import { type AgentProcess, childEnvironment, toolCommand } from "../system/conformance/agent-process.ts";
+import { type AgentProcess, childEnvironment, toolCommand } from "../support/process.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent, startThreeServers } from "./scene.ts";
 

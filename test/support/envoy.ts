@@ -20,8 +20,8 @@ import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "./ports.ts";
-import { childEnvironment } from "../system/conformance/agent-process.ts";
 import { eventually, HUNG_MS, temporaryDir } from "./eventually.ts";
+import { childEnvironment } from "./process.ts";
 
 /** One worker, and no shared memory, so that any number can run side by side. */
 export const ENVOY_FLAGS: readonly string[] = ["--concurrency", "1", "--disable-hot-restart"];

@@ -49,7 +49,8 @@ export async function within<T>(limitMs: number, what: What, holds: () => T | Pr
   return value;
 }
 
-async function poll<T>(limitMs: number, what: What, holds: () => T | Promise<T>): Held<T> {
+/** Like `eventually`, with any limit. @param pauseMs a fixed pause between two attempts */
+export async function poll<T>(limitMs: number, what: What, holds: () => T | Promise<T>, pauseMs?: number): Held<T> {
   const startMs = performance.now();
   let fastestMs = Infinity;
   for (;;) {
@@ -60,7 +61,7 @@ async function poll<T>(limitMs: number, what: What, holds: () => T | Promise<T>)
     const waitedMs = performance.now() - startMs;
     if (waitedMs > limitMs) throw new Error(`not within ${limitMs} ms: ${textOf(what)}`);
     // A short wait ends promptly, and a long one adds little load.
-    await pace(Math.min(waitedMs / 4, Math.max(PAUSE.cheapMs, PAUSE.perAttempt * fastestMs), PAUSE.maxMs));
+    await pace(pauseMs ?? Math.min(waitedMs / 4, Math.max(PAUSE.cheapMs, PAUSE.perAttempt * fastestMs), PAUSE.maxMs));
   }
 }
 

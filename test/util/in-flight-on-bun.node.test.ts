@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { runtimeCommand } from "../system/conformance/agent-process.ts";
+import { runtimeCommand } from "../support/process.ts";
 
 const PROGRAM = `
 import { edenGC, fullGC } from "bun:jsc";

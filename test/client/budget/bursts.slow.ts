@@ -9,8 +9,8 @@ import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { createClient } from "../../../src/client/index.ts";
 import { Machine } from "../../features/init/machines.ts";
 import { eventually, eventuallyWorks } from "../../support/eventually.ts";
+import { runtimeCommand, type RuntimeName, RUNTIMES } from "../../support/process.ts";
 import { bundle } from "../../system/client-runtimes/harness.ts";
-import { type RuntimeName, runtimeCommand, RUNTIMES } from "../../system/conformance/agent-process.ts";
 import { assertUnlessBusy } from "../../support/time-bounds.ts";
 
 const CHILD = fileURLToPath(new URL("burst-child.ts", import.meta.url));

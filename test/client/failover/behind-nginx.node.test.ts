@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { createClient, json } from "../../../src/client/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { childEnvironment, startAgentProcess, toolCommand } from "../../support/process.ts";
 
 const skip = spawnSync("nginx", ["-v"]).status !== 0 && "nginx is not installed";
 

@@ -32,7 +32,7 @@ const cases = {
 for (const [name, options] of Object.entries(cases))
   test(`${name} need no thread pool`, async (t) => {
     const agent = await startAgent();
-    t.after(() => agent.stop());
+    t.after(() => agent.terminate());
     await using client = createClient({ address: agent.base, ...options });
     const flag = client.kv.follow("flag", text);
     for (const [letter, run] of [

@@ -8,8 +8,14 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { createClient, text } from "../../../src/client/index.ts";
-import { type AgentProcess, eventually, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
-import { runtimeCommand } from "../../system/conformance/agent-process.ts";
+import {
+  type AgentProcess,
+  eventually,
+  runtimeCommand,
+  RUNTIMES,
+  startAgent,
+  temporaryDir,
+} from "../../support/process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { names } from "./world.ts";
 
@@ -19,7 +25,7 @@ const CLI_IO = new URL("../../../runtimes/node/cli/io.ts", import.meta.url);
 describe("a process with watches", () => {
   let agent: AgentProcess;
   before(async () => (agent = await startAgent()));
-  after(() => agent.stop());
+  after(() => agent.terminate());
 
   /** A pinned watch never becomes idle, so a process that it holds would never end. */
   function run(t: TestContext, command: string[], program: string) {
@@ -153,7 +159,7 @@ describe("a process with watches", () => {
 
 test(`a client follows 250 keys at an agent of 0.8.0, which allows 200 connections`, async (t) => {
   const agent = await startAgent({ tool: releasedTool() });
-  t.after(() => agent.stop());
+  t.after(() => agent.terminate());
   await using client = createClient({ address: agent.base });
   for (const count of [5, 10, 250]) {
     const replicas = names(count).map((key) => client.kv.follow(key, text));

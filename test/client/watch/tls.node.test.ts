@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { chainTable } from "../../runtimes/node/tls/chain-table.ts";
 import { WAIT_MS_MAX, temporaryDir } from "../../support/eventually.ts";
-import { runtimeCommand, RUNTIMES } from "../../system/conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES } from "../../support/process.ts";
 
 const PROGRAM = `import { createClient, text } from "${new URL("../../../src/client/index.ts", import.meta.url).href}";
 const address = process.argv[2];

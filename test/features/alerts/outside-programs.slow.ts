@@ -43,7 +43,7 @@ test("Alertmanager reports one firing and one resolved notification", async (t) 
   const url = await startManager(t, pager.url);
   const receivers = [{ name: "manager", format: "alertmanager", url }];
   const agent = await startAgent({ config: { alerts: { ...AT_ONCE, receivers } } });
-  t.after(() => agent.stop());
+  t.after(() => agent.terminate());
   const set = async (notifications: number, ...instance: Parameters<typeof instanceWith>): Promise<void> => {
     await agent.send("PUT", "/v1/catalog/register", instanceWith(...instance));
     await eventually(`notification ${notifications}`, () => pager.arrivals.length >= notifications);
@@ -71,7 +71,7 @@ for (const runtime of RUNTIMES)
     const hook = await WebhookReceiver.start(t);
     const receivers = [hook.settings({ severity: "warning", include_output: true })];
     const agent = await startAgent({ runtime, config: { alerts: { ...AT_ONCE, receivers } } });
-    t.after(() => agent.stop());
+    t.after(() => agent.terminate());
 
     assert.equal((await agent.send("PUT", "/v1/alerts/test/hook")).json().Delivered, true);
     // The signature covers bytes, so the text must survive its encoding.

@@ -16,12 +16,13 @@ import { toolFile } from "../../support/built.ts";
 import {
   type AgentOptions,
   type AgentProcess,
+  childEnvironment,
   eventually,
   launchAgent,
   startAgent,
   temporaryDir,
+  toolCommand,
 } from "../../support/process.ts";
-import { childEnvironment, toolCommand } from "../../system/conformance/agent-process.ts";
 import { backupCommand, STORAGES, unavailable } from "./storages.ts";
 import { KEY_A, KEY_B } from "./support.ts";
 
@@ -32,7 +33,7 @@ const OTHER_WRITER = /another datacenter of the same name writes to this archive
 function site(t: TestContext) {
   const dir = temporaryDir();
   const agents: AgentProcess[] = [];
-  t.after(() => Promise.all(agents.map((agent) => agent.kill9())).then(dir.remove));
+  t.after(() => Promise.all(agents.map((agent) => agent.kill())).then(dir.remove));
   const tool = join(dir.path, "tool.mjs");
   const offset = join(dir.path, "offset");
   const moveClock = (ms: number): void => writeFileSync(offset, `${ms}`);
@@ -132,7 +133,7 @@ test("backups in S3 survive lost objects and rehearsal restores", { skip: unavai
       assert.equal(await production.value("a?"), "real");
       await eventually("production warns", () => OTHER_WRITER.test(production.log()));
       // Otherwise it looks only once a minute.
-      await rehearsal.stop();
+      await rehearsal.terminate();
       rehearsal = await start("rehearsal", { to }, { ports: rehearsal.ports });
       await eventually("the rehearsal warns", () => OTHER_WRITER.test(rehearsal.log()));
       assert.match(await command("verify", "-at=0s", to), /^1: the archive has several timelines/);
@@ -175,7 +176,7 @@ test("backups: starting with the clock 100 days ahead deletes no backup", async 
   await proofs(1);
   await snapshot();
   await proofs(2);
-  await server.stop();
+  await server.terminate();
   moveClock(2400 * HOUR_MS);
   server = await start("a", backup, { ports: server.ports });
   // Expiry comes after a proof, so the second proof shows that it has run.
@@ -192,7 +193,7 @@ test("backups are reported as unhealthy if servers use different backup keys or 
   const backup = { to: folder("archive"), key_file: keyFile("key-a", KEY_A) };
   const leader = await start("a", backup);
   const joining = (name: string) => ({
-    args: [`-node=${name}`, "-bootstrap-expect=0", `-retry-join=127.0.0.1:${leader.ports.serfLan}`],
+    args: [`-node=${name}`, "-bootstrap-expect=0", `-retry-join=127.0.0.1:${leader.ports["serf-lan"]}`],
   });
   const b = await start("b", { ...backup, key_file: keyFile("key-b", KEY_B) }, joining("b"), launchAgent);
   const c = await start("c", { ...backup, to: folder("local") }, joining("c"), launchAgent);

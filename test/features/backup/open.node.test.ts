@@ -7,8 +7,14 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { freePorts } from "../../support/ports.ts";
-import { eventually, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
-import { childEnvironment, toolCommand } from "../../system/conformance/agent-process.ts";
+import {
+  childEnvironment,
+  eventually,
+  RUNTIMES,
+  startAgent,
+  temporaryDir,
+  toolCommand,
+} from "../../support/process.ts";
 
 test("`backup open` answers only the browser and the commands that have its secret", async (t) => {
   const dir = temporaryDir();
@@ -22,7 +28,7 @@ test("`backup open` answers only the browser and the commands that have its secr
     const stored = async () => (await agent.send("GET", "/v1/operator/backup")).json().StoredIndex;
     await eventually("the write is stored", async () => (await stored()) >= ModifyIndex);
   } finally {
-    await agent.kill9();
+    await agent.kill();
   }
   for (const runtime of RUNTIMES) {
     const [port] = await freePorts(1);

@@ -4,8 +4,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
-import { eventually, type RuntimeName, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
-import { toolCommand } from "../../system/conformance/agent-process.ts";
+import {
+  eventually,
+  type RuntimeName,
+  RUNTIMES,
+  startAgent,
+  temporaryDir,
+  toolCommand,
+} from "../../support/process.ts";
 import { backupCommand, STORAGES, unavailable } from "./storages.ts";
 import { KEY_A } from "./support.ts";
 
@@ -60,7 +66,7 @@ async function loseAndRestore(runtime: RuntimeName, to: string, dir: string): Pr
     await agent.send("PUT", "/v1/kv/a?flags=7", "kept");
     const before = await agent.send("GET", "/v1/kv/a");
     await eventually("the write is stored", async () => (await status()).StoredIndex >= before.json()[0].ModifyIndex);
-    await agent.kill9();
+    await agent.kill();
 
     agent = await startAgent({
       runtime,
@@ -76,6 +82,6 @@ async function loseAndRestore(runtime: RuntimeName, to: string, dir: string): Pr
   } catch (error) {
     throw new Error(`on ${runtime}:\n${agent.log()}`, { cause: error });
   } finally {
-    await agent.kill9();
+    await agent.kill();
   }
 }

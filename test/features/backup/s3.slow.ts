@@ -12,8 +12,15 @@ import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
 import { certificate } from "../../support/certificate.ts";
-import { eventually, type RuntimeName, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
-import { childEnvironment, toolCommand } from "../../system/conformance/agent-process.ts";
+import {
+  childEnvironment,
+  eventually,
+  type RuntimeName,
+  RUNTIMES,
+  startAgent,
+  temporaryDir,
+  toolCommand,
+} from "../../support/process.ts";
 import { STORAGES, unavailable } from "./storages.ts";
 
 type Fault = "503" | "500" | "429" | "reset" | "half a reply" | "lost reply" | "changed body" | null;
@@ -111,16 +118,16 @@ describe("backups to S3", { skip: unavailable("s3") }, () => {
       dataDir: join(dir.path, "old"),
       config: { backup: { to, every: "100ms", verify: "off", allow_plaintext: true } },
     });
-    t.after(() => old.kill9());
+    t.after(() => old.kill());
     for (const value of ["1", "2", "3"]) {
       await old.send("PUT", "/v1/kv/a", value);
       const index = (await old.send("GET", "/v1/kv/a")).json()[0].ModifyIndex;
       const isStored = async () => (await old.send("GET", "/v1/operator/backup")).json().StoredIndex >= index;
       await eventually("the write is stored", isStored);
     }
-    await old.kill9();
+    await old.kill();
     const agent = await startAgent();
-    t.after(() => agent.kill9());
+    t.after(() => agent.kill());
     await tool("deno", ["backup", "verify", "-datacenter=dc1", to]);
     await tool("bun", ["backup", "restore", "-yes", `-http-addr=${agent.base}`, to]);
     assert.equal((await agent.send("GET", "/v1/kv/a?raw")).text, "3");
@@ -128,7 +135,7 @@ describe("backups to S3", { skip: unavailable("s3") }, () => {
 
   test("S3 snapshots honour an AWS profile, a proxy and AWS_CA_BUNDLE on each runtime", async (t) => {
     const agent = await startAgent();
-    t.after(() => agent.kill9());
+    t.after(() => agent.kill());
     const tls = certificate();
     const tlsPort = await listen(createTlsServer(tls, serve));
     // Only the proxy knows the host of the bucket.

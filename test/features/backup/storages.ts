@@ -10,8 +10,8 @@ import { signedHeaders } from "../../../runtimes/cloud/signature-v4.ts";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
+import { childEnvironment } from "../../support/process.ts";
 import { LOOPBACK, type Place } from "../../system/clusters/group.ts";
-import { childEnvironment } from "../../system/conformance/agent-process.ts";
 
 export interface Storage {
   readonly url: string;

@@ -8,9 +8,8 @@ import { promisify } from "node:util";
 import type { CaRoots } from "../../../src/types/ca.ts";
 import { ConfiguredAgent } from "../../runtimes/node/tls/agent-process.ts";
 import { pace } from "../../support/eventually.ts";
-import { eventually, RUNTIMES, temporaryDir } from "../../support/process.ts";
+import { eventually, RUNTIMES, temporaryDir, toolCommand } from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
-import { toolCommand } from "../../system/conformance/agent-process.ts";
 import { authorizing, introToken } from "./intro-token.ts";
 
 const encrypt = Buffer.alloc(32, 7).toString("base64");

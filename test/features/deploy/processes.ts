@@ -7,7 +7,7 @@ import { debuggersClose } from "../../support/debugger.ts";
 import { eventually } from "../../support/eventually.ts";
 import { killTree } from "../../support/kill-tree.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment } from "../../system/conformance/agent-process.ts";
+import { childEnvironment } from "../../support/process.ts";
 
 const SERVER = `
   require("node:http")

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildBinary } from "../../../scripts/binary.ts";
 import { HUNG_MS, temporaryDir } from "../../support/eventually.ts";
-import { RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
+import { RUNTIMES, toolCommand } from "../../support/process.ts";
 import { assertNoFailure } from "./rolling-callers.ts";
 import { programsUnavailable } from "./rolling-programs.ts";
 import { Site } from "./rolling.ts";

@@ -10,7 +10,7 @@ import type { ServiceEntry } from "../../../src/client/types.ts";
 import { eventually, eventuallyWorks, pace, temporaryDir } from "../../support/eventually.ts";
 import { killIfRunning } from "../../support/kill-tree.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
+import { childEnvironment, RUNTIMES, toolCommand } from "../../support/process.ts";
 import { captures, read } from "../../system/docs/files.ts";
 import type { Machine } from "../init/machines.ts";
 import { Fleet } from "../init/secrets/fleet.ts";

@@ -6,9 +6,9 @@ import { test, type TestContext } from "node:test";
 import type { ServiceEntry } from "../../../src/client/types.ts";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
+import { toolCommand } from "../../support/process.ts";
 import type { ServerProcess } from "../../system/clusters/group.ts";
 import { joining, MixedAgents } from "../../system/clusters/mixed-agents.ts";
-import { toolCommand } from "../../system/conformance/agent-process.ts";
 import { launch, type Launched, server } from "./processes.ts";
 
 const ROOT = "root";

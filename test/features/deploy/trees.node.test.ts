@@ -7,15 +7,14 @@ import { procRow, type ProcessRow, rowsOfPs } from "../../../runtimes/node/host/
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { killIfRunning } from "../../support/kill-tree.ts";
 import { freePorts } from "../../support/ports.ts";
-import { type AgentProcess, startAgent } from "../../support/process.ts";
-import { toolCommand } from "../../system/conformance/agent-process.ts";
+import { type AgentProcess, startAgent, toolCommand } from "../../support/process.ts";
 import type { Launched } from "./processes.ts";
 import { endOf, isRunning, says, Scene, signalsOf, workersOf } from "./trees.ts";
 
 const NAMESPACE = ["unshare", "--map-root-user", "--pid", "--kill-child", "--mount-proc"];
 let agent: AgentProcess;
 before(async () => void (agent = await startAgent()));
-after(() => agent.kill9());
+after(() => agent.kill());
 
 /** @param needs a command that succeeds if this machine can run the test */
 function scenario(title: string, act: (scene: Scene, t: TestContext) => Promise<void>, needs = ["true"]): void {

@@ -10,12 +10,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { runCli } from "../../support/commands.ts";
-import {
-  childEnvironment,
-  runtimeCommand,
-  startAgentProcess,
-  toolCommand,
-} from "../../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { forShell } from "../../../src/util/shell-word.ts";
 import { Machine } from "../init/machines.ts";

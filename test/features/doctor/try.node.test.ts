@@ -7,8 +7,8 @@ import type { CliIo } from "../../../src/cli/io.ts";
 import { withoutSecrets } from "../../../src/features/doctor/try/without-secrets.ts";
 import { AclWorker, SECRET } from "../../runtimes/cloudflare/acl-worker.ts";
 import { runCli } from "../../support/commands.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
-import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
 const real = nodeCliIo([], { version: "0", revision: "", buildDate: "" }, async () => 1);
 /** A wait of this length is the quiet time. */

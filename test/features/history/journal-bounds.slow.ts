@@ -30,13 +30,13 @@ function home(t: TestContext, isSmall: boolean) {
   if (isSmall) execFileSync("/bin/mount", ["-t", "tmpfs", "-o", "size=80m", "tmpfs", dir.path]);
   let agent: AgentProcess | undefined;
   t.after(async () => {
-    await agent?.kill9();
+    await agent?.kill();
     if (isSmall) execFileSync("/bin/umount", [dir.path]);
     dir.remove();
   });
   const dataDir = join(dir.path, "data");
   async function start(options: Parameters<typeof startAgent>[0]): Promise<AgentProcess> {
-    await agent?.kill9();
+    await agent?.kill();
     return (agent = await startAgent({ dataDir, config, ...options }));
   }
   return { path: dir.path, dataDir, start };

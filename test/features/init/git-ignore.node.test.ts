@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { eventually, HUNG_MS, temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, toolCommand } from "../../system/conformance/agent-process.ts";
+import { childEnvironment, toolCommand } from "../../support/process.ts";
 
 function repository(t: TestContext, files: Record<string, string>) {
   const { path: cwd, remove } = temporaryDir();

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { runtimeCommand } from "../../support/process.ts";
 import { root } from "../../support/suites.ts";
-import { runtimeCommand } from "../../system/conformance/agent-process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { Machine } from "./machines.ts";
 

@@ -1,6 +1,5 @@
 // Machines for the tests of `init`. Each has its own folders and ports, and runs the real command.
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +9,8 @@ import type { TestContext } from "node:test";
 import { toolFile } from "../../support/built.ts";
 import { eventually, removeDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, type RuntimeName, runtimeCommand } from "../../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, type RuntimeName } from "../../support/process.ts";
+import { portFlags, Subprocess } from "../../support/subprocess.ts";
 
 const PORTS = ["http", "https", "dns", "server", "serf-lan", "serf-wan"];
 const MOVED_CLOCK = fileURLToPath(new URL("moved-clock.ts", import.meta.url));
@@ -36,17 +36,15 @@ export class Machine {
   ports: Record<string, number> = {};
   /** Its address. On another one than loopback, the agent must be started with `-client`. */
   host = "127.0.0.1";
-  /** What the agent has printed since its last start. */
-  log = "";
   /** Added to the wall clock of its processes. */
   aheadMs = 0;
   /** Words before each of its commands, such as a shell that lowers a limit. */
   wrapper: string[] = [];
   /** Replaces the runtime and the tool, such as with older ones. */
   command: string[] | null = null;
-  #agent: ChildProcess | null = null;
-  /** Its agents and commands that have not ended. */
-  readonly #running = new Set<ChildProcess>();
+  #agent = new Subprocess();
+  /** All its agents and commands. */
+  readonly #started: Subprocess[] = [];
   #isDiscarded = false;
 
   private constructor(name: string, runtime: RuntimeName) {
@@ -65,36 +63,39 @@ export class Machine {
   /** A test that has failed may still be running, so nothing may start after this. */
   async #discard(): Promise<void> {
     this.#isDiscarded = true;
-    await Promise.all([...this.#running].map((child) => child.kill("SIGKILL") && once(child, "exit")));
+    await Promise.all(this.#started.map((each) => each.end()));
     removeDir(this.dir);
   }
 
   /** The flags that let many machines share this host. */
   get flags(): string[] {
-    const ports = PORTS.map((name) => `-${name}-port=${this.ports[name]}`);
-    return [`-node=${this.name}`, `-bind=${this.host}`, `-data-dir=${this.dataDir}`, ...ports];
+    return [`-node=${this.name}`, `-bind=${this.host}`, `-data-dir=${this.dataDir}`, ...portFlags(this.ports)];
+  }
+
+  /** What the agent has printed since its last start. */
+  get log(): string {
+    return this.#agent.log;
   }
 
   get token(): string {
     return readFileSync(join(this.dataDir, "management.token"), "utf8").trim();
   }
 
-  #spawn(words: readonly string[], env: Record<string, string>): ChildProcess {
+  #spawn(words: readonly string[], env: Record<string, string>): Subprocess {
     const clock = this.aheadMs === 0 ? [] : [`--${this.runtime === "node" ? "import" : "preload"}=${MOVED_CLOCK}`];
     const more = { CONSUL_HTTP_ADDR: `${this.host}:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
     const command = this.command ?? [...runtimeCommand(this.runtime), ...clock, toolFile()];
-    const [program, ...first] = [...this.wrapper, ...command];
     assert.ok(!this.#isDiscarded, `the test of ${this.name} has ended`);
-    const child = spawn(program!, [...first, ...words], { cwd: this.dir, env: childEnvironment(more) });
-    this.#running.add(child);
-    return child.once("exit", () => this.#running.delete(child));
+    const options = { cwd: this.dir, env: childEnvironment(more), stdio: "pipe" } as const;
+    this.#started.push(new Subprocess().spawn([...this.wrapper, ...command, ...words], options));
+    return this.#started.at(-1)!;
   }
 
   async run(
     words: readonly string[],
     { input = "", env = {} }: { input?: string; env?: Record<string, string> } = {},
   ): Promise<Ran> {
-    const child = this.#spawn(words, env);
+    const { child } = this.#spawn(words, env);
     const ran: Ran = { code: null, out: "", err: "" };
     child.stdout!.on("data", (chunk) => (ran.out += chunk));
     child.stderr!.on("data", (chunk) => (ran.err += chunk));
@@ -123,41 +124,29 @@ export class Machine {
     words: string[] = [`-config-dir=${this.configDir}`, `-client=${this.host}`],
     env: Record<string, string> = {},
   ): void {
-    this.log = "";
-    const agent = (this.#agent = this.#spawn(["agent", ...words], env));
-    for (const stream of [agent.stdout!, agent.stderr!]) stream.on("data", (chunk) => (this.log += chunk));
-    const kill = (): void => void agent.kill("SIGKILL");
-    process.once("exit", kill);
-    agent.once("exit", () => process.off("exit", kill));
+    this.#agent = this.#spawn(["agent", ...words], env);
   }
 
   /** Waits until the agent has ended. */
-  async exitCode(): Promise<number | null> {
-    const agent = this.#agent!;
-    if (agent.exitCode === null && agent.signalCode === null) await once(agent, "exit");
-    return agent.exitCode;
+  exitCode(): Promise<number | null> {
+    return this.#agent.ended;
   }
 
   /** Stops the agent as a service manager does. */
-  async stop(): Promise<void> {
-    if (this.#agent === null) return;
-    this.#agent.kill("SIGTERM");
-    await this.exitCode();
+  stop(): Promise<void> {
+    return this.#agent.signal("SIGTERM");
   }
 
   get pid(): number {
-    return this.#agent!.pid!;
+    return this.#agent.pid;
   }
 
   signal(name: NodeJS.Signals): void {
-    this.#agent!.kill(name);
+    void this.#agent.signal(name);
   }
 
-  async kill(): Promise<void> {
-    const agent = this.#agent;
-    if (agent === null || agent.exitCode !== null || agent.signalCode !== null) return;
-    agent.kill("SIGKILL");
-    await once(agent, "exit");
+  kill(): Promise<void> {
+    return this.#agent.signal("SIGKILL");
   }
 
   /** A request to the agent's HTTP port. The status is 0 if nothing listens. */

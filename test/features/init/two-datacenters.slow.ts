@@ -1,5 +1,6 @@
 // Two datacenters from `init`, with three servers and a client agent each, and a Worker, whichever servers lead.
 // Runner: 1 core
+import { runtimeCommand } from "../../support/process.ts";
 import { startEdge } from "../invited-worker/edge.ts";
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
@@ -10,7 +11,6 @@ import { test, type TestContext } from "node:test";
 import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import { pace } from "../../support/eventually.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
-import { runtimeCommand } from "../../system/conformance/agent-process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { Machine } from "./machines.ts";
 

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { KEY_HEADER, parseWorkerInvitation, TUNNEL_PATH } from "../../../src/features/invited-worker/invitation.ts";
-import type { RuntimeName } from "../../system/conformance/agent-process.ts";
+import type { RuntimeName } from "../../support/process.ts";
 import { type Edge, startEdge } from "./edge.ts";
 import { firstServer, type Machine } from "../init/machines.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { runtimeCommand } from "../../system/conformance/agent-process.ts";
+import { runtimeCommand } from "../../support/process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import type { Edge } from "./edge.ts";
 import { Machine } from "../init/machines.ts";

@@ -8,10 +8,16 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { ENVOY_VERSIONS } from "../../../src/types/envoy-versions.ts";
 import { envoyPath, envoyUnavailable, runEnvoy } from "../../support/envoy.ts";
-import { eventually, startAgent, temporaryDir } from "../../support/process.ts";
+import {
+  childEnvironment,
+  eventually,
+  RUNTIMES,
+  startAgent,
+  temporaryDir,
+  toolCommand,
+} from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
 
 const dir = temporaryDir();
 const [grpc, admin, metrics, stats, ready, sidecar, upstream] = (await freePorts(7)) as number[];
@@ -24,7 +30,7 @@ const agent = await startAgent({
   config: { ports: { grpc_tls: grpc }, tls: { grpc: { ...files, verify_incoming: true } } },
 });
 after(async () => {
-  await agent.stop();
+  await agent.terminate();
   statsd.close();
   dir.remove();
 });

@@ -7,7 +7,7 @@ import { consulOnPath } from "../../../scripts/compare-consul/agents.ts";
 import { Transport } from "../../../src/client/transport.ts";
 import { bundle, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../../support/eventually.ts";
-import { runtimeCommand, RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { Machine } from "../init/machines.ts";
 import { assertProperties, seedsFrom } from "./datacenter.ts";

@@ -77,7 +77,7 @@ test(
     const harness = await startHarness(pages, { encrypt: KEY });
     pages["/ports"] = {
       type: "application/json",
-      body: JSON.stringify({ serf: `127.0.0.1:${harness.agent.ports.serfLan}` }),
+      body: JSON.stringify({ serf: `127.0.0.1:${harness.agent.ports["serf-lan"]}` }),
     };
     try {
       const report = (await visit(browser as string, harness)) as { id: string };

@@ -10,8 +10,8 @@ import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
+import { childEnvironment } from "../../support/process.ts";
 import { checkSize } from "../../support/sizes.ts";
-import { childEnvironment } from "../../system/conformance/agent-process.ts";
 import { codeIn, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));

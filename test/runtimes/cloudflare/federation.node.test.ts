@@ -10,7 +10,7 @@ import { RequestIds } from "../../../src/rpc/forward/deduplicate-commands.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { eventually, eventuallyWorks } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { type AgentProcess, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { type AgentProcess, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";

@@ -7,10 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { eventually } from "../../support/eventually.ts";
+import type { AgentProcessOptions } from "../../support/process.ts";
 import { acceptedDifferences } from "../../system/conformance/accepted.ts";
-import type { AgentProcess, AgentProcessOptions } from "../../system/conformance/agent-process.ts";
 import { isAclArea, type Outcome, replayArea } from "../../system/conformance/replay.ts";
 import { areaNames, loadArea } from "../../system/conformance/scenario.ts";
+import type { Target } from "../../system/conformance/target.ts";
 import { runHere } from "./command-line.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
@@ -22,7 +23,7 @@ const NO_DNS = 64_998;
 const NO_WAN = 64_999;
 
 /** Starts a Worker that plays the part of the one recorded agent. */
-export async function startWorker(code: WorkerCode, options: AgentProcessOptions = {}): Promise<AgentProcess> {
+export async function startWorker(code: WorkerCode, options: AgentProcessOptions = {}): Promise<Target> {
   const { config = {}, node = "n1", dc = "dc1" } = options;
   const bindings = { DATACENTERS: dc, CONFIG: JSON.stringify({ node_name: node, ...config }) };
   const worker = await LocalWorker.start({ code, bindings });

@@ -1,11 +1,10 @@
 // A client agent of a Worker's datacenter, in its own process. It can be killed and restarted as the same node.
-import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { eventuallyWorks } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, type RuntimeName, toolCommand } from "../../system/conformance/agent-process.ts";
+import { type RuntimeName, toolCommand } from "../../support/process.ts";
+import { portFlags, Subprocess, untilReady } from "../../support/subprocess.ts";
 
 /** How to start the agent. */
 export interface SpokeOptions {
@@ -21,15 +20,14 @@ export interface SpokeOptions {
 }
 
 /** One node, across restarts of its process. */
-export class Spoke {
+export class Spoke extends Subprocess {
   readonly base: string;
   readonly dnsPort: number;
   readonly #dir: string;
   readonly #words: string[];
-  #child: ChildProcess | null = null;
-  #log = "";
 
   private constructor(dir: string, words: string[], [http, dns]: readonly [number, number]) {
+    super();
     this.#dir = dir;
     this.#words = words;
     this.base = `http://127.0.0.1:${http}`;
@@ -51,45 +49,20 @@ export class Spoke {
       `-config-file=${file}`,
       `-retry-join=${hub}`,
       "-bind=127.0.0.1",
-      `-http-port=${http}`,
-      `-dns-port=${dns}`,
-      "-grpc-port=-1",
+      ...portFlags({ http, dns, grpc: -1 }),
     ];
     return new Spoke(dir, words, [http, dns]);
   }
 
-  get log(): string {
-    return this.#log;
-  }
-
   /** Starts the process without waiting for it. */
   launch(): void {
-    const [program, ...words] = this.#words as [string, ...string[]];
-    const child = spawn(program, words, { env: childEnvironment(), stdio: ["ignore", "pipe", "pipe"] });
-    const collect = (chunk: Buffer): void => void (this.#log += chunk.toString());
-    child.stdout.on("data", collect);
-    child.stderr.on("data", collect);
-    this.#child = child;
+    this.spawn(this.#words);
   }
 
   /** Starts the process and waits until its API reports the datacenter's leader. */
   async start(): Promise<void> {
     this.launch();
-    await eventuallyWorks("the agent is in", async () => (await this.json<string>("/v1/status/leader")) !== "").catch(
-      (error: unknown) => {
-        throw new Error(`${(error as Error).message}\n${this.#log}`);
-      },
-    );
-  }
-
-  /** Stops the process and returns its exit code. */
-  async end(signal: "SIGKILL" | "SIGTERM" | null = "SIGKILL"): Promise<number | null> {
-    const child = this.#child;
-    if (child === null) return null;
-    if (child.exitCode !== null || child.signalCode !== null) return child.exitCode;
-    const gone = new Promise<number | null>((resolve) => child.once("exit", (code) => resolve(code)));
-    if (signal !== null) child.kill(signal);
-    return gone;
+    await untilReady([this], "the agent is in", () => this.json<string>("/v1/status/leader"));
   }
 
   async dispose(): Promise<void> {

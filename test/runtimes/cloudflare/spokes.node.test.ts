@@ -105,7 +105,7 @@ for (const runtime of ["node", "bun", "deno"] as const)
     );
 
     assert.equal((await spoke.put("/v1/agent/leave")).status, 200);
-    assert.equal(await spoke.end(null), 0);
+    assert.equal(await spoke.ended, 0);
     await eventuallyWorks("it is out of the catalog", async () => {
       return (await ask<unknown>(worker, "/v1/catalog/node/m1")) === null;
     });

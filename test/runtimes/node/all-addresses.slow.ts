@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
 import { Machine } from "../../features/init/machines.ts";
+import { type RuntimeName, RUNTIMES } from "../../support/process.ts";
 import { Network, whyNoNetwork } from "../../system/clusters/network.ts";
-import { RUNTIMES, type RuntimeName } from "../../system/conformance/agent-process.ts";
 
 const NEEDS = { skip: whyNoNetwork() ?? false };
 const run = promisify(execFile);

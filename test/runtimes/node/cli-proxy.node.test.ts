@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
 import { listen } from "../../../runtimes/node/sockets/open-port.ts";
-import { childEnvironment, RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
+import { childEnvironment, RUNTIMES, toolCommand } from "../../support/process.ts";
 
 /** Starts a server at which every key has this value. @returns its URL */
 async function serving(t: TestContext, value: string): Promise<string> {

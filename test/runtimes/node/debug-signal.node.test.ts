@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { buildIfStale } from "../../support/built.ts";
 import { debuggersClose } from "../../support/debugger.ts";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
+import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../support/process.ts";
 import { root } from "../../support/suites.ts";
-import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../system/conformance/agent-process.ts";
 
 await buildIfStale();
 

@@ -3,9 +3,8 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
-import { eventually, temporaryDir } from "../../support/process.ts";
+import { eventually, temporaryDir, toolCommand } from "../../support/process.ts";
 import { freePorts } from "../../support/ports.ts";
-import { toolCommand } from "../../system/conformance/agent-process.ts";
 
 const [program = "", ...tool] = toolCommand("node");
 

@@ -4,8 +4,14 @@ import { execFileSync } from "node:child_process";
 import { appendFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { eventually, temporaryDir } from "../../support/process.ts";
-import { type AgentProcess, RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import {
+  type AgentProcess,
+  eventually,
+  RUNTIMES,
+  startAgentProcess,
+  temporaryDir,
+  toolCommand,
+} from "../../support/process.ts";
 
 const canMount = process.platform === "linux" && process.getuid?.() === 0;
 

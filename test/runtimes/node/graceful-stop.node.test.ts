@@ -11,10 +11,9 @@ import { connect as connectTls } from "node:tls";
 import { certificate } from "../../support/certificate.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { RUNTIMES, type RuntimeName, startAgent } from "../../support/process.ts";
+import { type RuntimeName, RUNTIMES, startAgent, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { requestBytes } from "../../support/raw-http.ts";
 import { GroupProcesses } from "../../system/clusters/group.ts";
-import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
 const HOST = "127.0.0.1";
 const TIME_IS_UP = /requests have not ended/;
@@ -29,7 +28,7 @@ const trust = { ca: cert, servername: "svc.test" };
 async function start(t: TestContext, runtime: RuntimeName, config: object = {}) {
   const [https = 0] = await freePorts(1);
   const agent = await startAgent({ runtime, config: { ports: { https }, tls: { https: files }, ...config } });
-  t.after(() => agent.kill9());
+  t.after(() => agent.kill());
   return { agent, https };
 }
 
@@ -81,7 +80,7 @@ for (const runtime of RUNTIMES)
     const bodies = Promise.all([text(upload), text(query), text(stream)]);
     await once(stream, "response");
 
-    const stopped = agent.stop();
+    const stopped = agent.terminate();
     await Promise.all([untilRefused(agent.ports.http), untilRefused(https)]);
     for (const { socket } of uploads) socket.write("x");
     upload.end("x");
@@ -100,7 +99,7 @@ for (const signals of [1, 2])
     const pidFile = join(dir.path, "pid");
     const { agent } = await start(t, "node", { pid_file: pidFile });
     const { reply } = await begin(connect(agent.ports.http, HOST), requestBytes("PUT", "/v1/kv/a", "xx").slice(0, -1));
-    const stopped = agent.stop();
+    const stopped = agent.terminate();
     await untilRefused(agent.ports.http);
     if (signals === 2) process.kill(agent.pid, "SIGTERM");
     assert.deepEqual([await reply, await stopped, existsSync(pidFile)], ["", 0, false]);
@@ -169,13 +168,13 @@ test("no request fails at any agent while servers restart or leave, or a client 
 
 test("a blocking query that no server can answer gets a 503, and does not hold up the stop", async (t) => {
   const { agent } = await start(t, "node");
-  const args = [`-retry-join=${HOST}:${agent.ports.serfLan}`];
+  const args = [`-retry-join=${HOST}:${agent.ports["serf-lan"]}`];
   const config = { leave_on_terminate: false, performance: { rpc_hold_timeout: "5m" } };
   const client = await startAgentProcess(toolCommand("node"), { role: "client", node: "c1", args, config });
   t.after(() => client.stop());
   const socket = connect(Number(new URL(client.base).port), HOST);
   const { reply } = await begin(socket, requestBytes("GET", "/v1/kv/a?index=1000"));
-  await agent.kill9();
+  await agent.kill();
   process.kill(client.pid!, "SIGTERM");
   assert.match(await reply, /^HTTP.1.1 503 .*shutting down$/s);
 });

@@ -8,7 +8,7 @@ import {
   RUNTIMES,
   startAgentProcess,
   toolCommand,
-} from "../../system/conformance/agent-process.ts";
+} from "../../support/process.ts";
 
 const PATHS = ["kv/a?raw", "kv/a?stale", "kv/a?consistent", "health/service/web?passing", "health/service/web?cached"];
 

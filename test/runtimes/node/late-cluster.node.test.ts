@@ -7,14 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { eventually } from "../../support/eventually.ts";
-import { freePorts } from "../../support/ports.ts";
 import {
   type AgentProcess,
   type RuntimeName,
   RUNTIMES,
   startAgentProcess,
   toolCommand,
-} from "../../system/conformance/agent-process.ts";
+} from "../../support/process.ts";
+import { agentPorts } from "../../support/subprocess.ts";
 
 const get = (agent: AgentProcess, path: string): Promise<string> =>
   fetch(`${agent.base}/v1/${path}`).then(
@@ -28,9 +28,7 @@ async function put(agent: AgentProcess, path: string, body: string): Promise<voi
 
 /** The early agent has bootstrapped its own group when this returns. */
 async function early(t: TestContext, runtime: RuntimeName) {
-  const found = await freePorts(5);
-  const names = ["http", "dns", "server", "serf-lan", "serf-wan"];
-  const ports = Object.fromEntries(names.map((name, at) => [name, found[at]!]));
+  const ports = await agentPorts();
   const args = [`-retry-join=127.0.0.1:${ports["serf-lan"]}`];
   const dev = await startAgentProcess(toolCommand(runtime), { node: "early", args });
   t.after(() => dev.stop());
@@ -52,7 +50,7 @@ for (const runtime of RUNTIMES)
     await put(target, "kv/a", "late");
     await eventually("it has the server's key", async () => (await get(dev, "kv/a?raw")) === "late");
     await eventually("its service is there", async () => (await get(target, "catalog/service/web")).includes("early"));
-    await dev.kill!();
+    await dev.kill();
     await put(target, "kv/b", "1");
   });
 

@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { eventually, temporaryDir } from "../../support/process.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { eventually, RUNTIMES, startAgentProcess, temporaryDir, toolCommand } from "../../support/process.ts";
 
 const FULL = "/dev/full";
 /** Runs a command in its own terminal, which closes when `script` exits (util-linux). */

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
-import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 
 test("the PID file holds the agent's PID while it runs, and is removed on exit", { timeout: HUNG_MS }, async () => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-pid-"));

@@ -9,8 +9,8 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { eventually, HUNG_MS, temporaryDir } from "../../support/eventually.ts";
+import { childEnvironment, RUNTIMES, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
-import { childEnvironment, RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
 const cli = async ([program, ...words]: string[], ...args: string[]) =>
   (await promisify(execFile)(program as string, [...words, ...args], { env: childEnvironment() })).stdout;

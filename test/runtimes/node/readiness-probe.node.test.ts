@@ -5,8 +5,8 @@ import { request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
+import { type RuntimeName, RUNTIMES, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { requestBytes } from "../../support/raw-http.ts";
-import { type RuntimeName, RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
 async function start(t: TestContext, runtime: RuntimeName) {
   const config = { limits: { http_max_conns_per_client: 8 }, performance: { shutdown_delay: "1h" } };

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
-import { childEnvironment, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { childEnvironment, startAgentProcess, toolCommand } from "../../support/process.ts";
 
 test(
   "a reload with invalid files keeps the agent running, and logs each warning once",

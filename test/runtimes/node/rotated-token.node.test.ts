@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "../../../src/client/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 
 const ROOT = "aaaaaaaa-0000-4000-8000-000000000001";
 
@@ -45,7 +45,7 @@ test("an app stays right through a rotation, and a signal does not cost a passin
     await shows("web", status);
   }
 
-  await agent.interrupt!();
+  await agent.interrupt();
   assert.match(agent.log(), /Stopping without leaving.*service=db/);
   agent = await startAgentProcess(toolCommand("node"), { ...options, after: agent });
   await eventually("both are in discovery", async () => {

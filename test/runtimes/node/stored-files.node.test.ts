@@ -4,13 +4,13 @@ import { readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
-import { type AgentProcess, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { type AgentProcess, startAgentProcess, toolCommand } from "../../support/process.ts";
 
 const WRONG = btoa("w".repeat(32));
 const RIGHT = btoa("r".repeat(32));
 
 async function start(key: string, after?: AgentProcess): Promise<AgentProcess> {
-  await after?.kill?.();
+  await after?.kill();
   const args = ["-server", "-bootstrap", "-data-dir=data", "-log-json", `-encrypt=${key}`];
   return startAgentProcess(toolCommand("node"), { role: "client", args, ...(after && { after }) });
 }

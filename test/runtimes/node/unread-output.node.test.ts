@@ -6,13 +6,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { eventually, eventuallyWorks, temporaryDir, WAIT_MS_MAX } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import {
-  childEnvironment,
-  RUNTIMES,
-  runtimeCommand,
-  type RuntimeName,
-  toolCommand,
-} from "../../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, type RuntimeName, RUNTIMES, toolCommand } from "../../support/process.ts";
 
 const skip = process.platform === "win32" && "it needs a named pipe";
 const PORTS = ["http", "dns", "server", "serf-lan", "serf-wan"];

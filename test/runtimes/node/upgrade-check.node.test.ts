@@ -42,7 +42,7 @@ function scratch(t: TestContext): string {
 async function runRelease(dataDir: string): Promise<void> {
   const agent = await startAgent({ dataDir, tool: releasedTool() });
   await agent.send("PUT", "/v1/kv/kept", "x");
-  await agent.stop();
+  await agent.terminate();
 }
 
 /** A data directory as 0.8.0 leaves it, which has made its own check. */
@@ -59,7 +59,7 @@ const filesIn = (dataDir: string): unknown[] =>
 
 async function serves(t: TestContext, options: AgentOptions) {
   const agent = await startAgent(options);
-  t.after(() => agent.kill9());
+  t.after(() => agent.kill());
   return agent;
 }
 
@@ -87,7 +87,7 @@ test("it starts beside 0.8.0 and silent peers, and after that an older agent can
   const silent = { remote_datacenters: [{ name: "edge", address: await url(t, () => {}) }] };
   const first = await serves(t, { dataDir, config: { ...silent, retry_join_wan: [await member(t, "wan", "1-6")] } });
   assert.equal((await first.send("GET", "/v1/kv/kept?raw")).text, "x");
-  await first.stop();
+  await first.terminate();
   rmSync(join(dataDir, "serf%2Fremote.snapshot"), { force: true });
   const later = await serves(t, { dataDir, config: { retry_join: [await member(t, "lan", "1-5")] } });
   await eventually("it logs the refusal", () => later.log().includes(`Member 'old' ${OLDER}`));
@@ -96,7 +96,7 @@ test("it starts beside 0.8.0 and silent peers, and after that an older agent can
 
 test("it checks again after a downgrade, in which an older agent may have joined", async (t) => {
   const { dataDir } = await earlierData(t);
-  await (await serves(t, { dataDir })).stop();
+  await (await serves(t, { dataDir })).terminate();
   await runRelease(dataDir);
   const config = { retry_join: [await member(t, "lan", "1-5")] };
   await assert.rejects(serves(t, { dataDir, config }), new RegExp(`Member 'old' ${OLDER}`));

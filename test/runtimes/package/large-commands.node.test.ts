@@ -8,8 +8,8 @@ import { LARGE_COMMANDS, largeCommand } from "../../../runtimes/package/large-co
 import { loadCommands } from "../../../src/cli/command-table.ts";
 import { cliFeatures } from "../../../src/features/commands.ts";
 import { buildIfStale } from "../../support/built.ts";
+import { runtimeCommand } from "../../support/process.ts";
 import { root } from "../../support/suites.ts";
-import { runtimeCommand } from "../../system/conformance/agent-process.ts";
 import { runProgram } from "../../system/package/built-package.ts";
 import { takesCaches } from "./takes-caches.ts";
 

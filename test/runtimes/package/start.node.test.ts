@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { buildIfStale } from "../../support/built.ts";
+import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../support/process.ts";
 import { checkSize } from "../../support/sizes.ts";
 import { root } from "../../support/suites.ts";
-import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../system/conformance/agent-process.ts";
 import { runProgram } from "../../system/package/built-package.ts";
 import { takesCaches } from "./takes-caches.ts";
 
@@ -27,7 +27,7 @@ async function runOnce(runtime: string[], dir: string): Promise<void> {
   const agent = await startAgentProcess(command, { group: true });
   try {
     assert.equal(await (await fetch(`${agent.base}/v1/kv/a`, { method: "PUT" })).json(), true);
-    await agent.interrupt!();
+    await agent.interrupt();
   } finally {
     await agent.stop();
   }

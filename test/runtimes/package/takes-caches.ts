@@ -1,6 +1,6 @@
 // Whether a runtime can reuse a script's compiled code. Deno 2.9.11 cannot, and must then store none.
 import { execFileSync } from "node:child_process";
-import { runtimeCommand } from "../../system/conformance/agent-process.ts";
+import { runtimeCommand } from "../../support/process.ts";
 
 const PROBE = `const { Script } = process.getBuiltinModule("node:vm");
 const cachedData = new Script("1").createCachedData();

@@ -10,7 +10,7 @@ import { SnapshotDecoder } from "../../../src/server/snapshots/snapshot-store.ts
 import type { StateStore } from "../../../src/state/store.ts";
 import { FORMAT_VERSIONS } from "../../../src/version.ts";
 import type { Machine } from "../../features/init/machines.ts";
-import { runtimeCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand } from "../../support/process.ts";
 import type { Day } from "./day.ts";
 import { byHand, configure, damage, damageLog, refuses, says, stops, typeAdvice, untilLeader } from "./mishaps.ts";
 import type { Site } from "./site.ts";

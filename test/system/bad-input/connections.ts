@@ -115,7 +115,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
         for (const client of idle) assert.equal(await inTime(5000, "the connection ends", client.ended()), true);
         assert.equal((await open.send("GET", "/v1/status/leader")).status, 200);
       } finally {
-        await open.stop();
+        await open.terminate();
       }
     },
   );

@@ -27,7 +27,7 @@ export function liveInputSuite(runtime: RuntimeName): void {
       started = await startAgent({ runtime, config: { http_config: { read_header_timeout: "1s" } } });
       rssBefore = (await runtimeStats(started)).rss;
     });
-    after(() => started?.stop());
+    after(() => started?.terminate());
 
     const finish = slowClientTests(agent);
     pathTests(agent);

@@ -66,7 +66,7 @@ test(
     } finally {
       server.closeAllConnections();
       server.close();
-      await Promise.all(agents.map((agent) => agent.stop()));
+      await Promise.all(agents.map((agent) => agent.terminate()));
     }
   },
 );

@@ -94,7 +94,7 @@ export async function startHarness(
     async close() {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
-      await agent.kill9();
+      await agent.kill();
     },
   };
 }

@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { HUNG_MS } from "../../support/eventually.ts";
-import { RUNTIMES, runtimeCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES } from "../../support/process.ts";
 import { findChromium, page, reporting, visit } from "./chromium.ts";
 import { bundle, startHarness } from "./harness.ts";
 import { live } from "./live.ts";

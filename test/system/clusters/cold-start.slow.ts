@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
-import { eventually } from "../../support/process.ts";
-import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { eventually, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { runTool } from "./tool.ts";
 

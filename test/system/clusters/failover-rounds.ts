@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Random } from "../../../src/util/random.ts";
 import { within } from "../../support/eventually.ts";
-import { RUNTIMES, type RuntimeName } from "../conformance/agent-process.ts";
+import { type RuntimeName, RUNTIMES } from "../../support/process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { Network, whyNoNetwork } from "./network.ts";
 import { type Gap, lengthOf, longestGap, SteadyWriter } from "./steady-writer.ts";

@@ -1,8 +1,6 @@
 // Runs a datacenter's servers as real processes, each with its own data directory. They use loopback unless `places`
 // says otherwise.
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +9,8 @@ import { fileURLToPath } from "node:url";
 import { toolFile } from "../../support/built.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, type RuntimeName, runtimeCommand } from "../conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, type RuntimeName } from "../../support/process.ts";
+import { portFlags, Subprocess } from "../../support/subprocess.ts";
 import { LOOK_MS, SICKNESS_FILE, type Sickness } from "./sick-machine.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
@@ -48,12 +47,6 @@ export interface Ports {
 
 export const LOOPBACK: Place = { address: "127.0.0.1", enter: [] };
 
-/** Whatever happens to the test's process, no server outlives it. */
-const running = new Set<ChildProcess>();
-process.on("exit", () => {
-  for (const child of running) child.kill("SIGKILL");
-});
-
 /** The command line of one server of a group. */
 function serverWords(
   name: string,
@@ -66,14 +59,13 @@ function serverWords(
 ): string[] {
   const { raftMultiplier, words = [] } = options;
   return [
-    ..."agent -server -grpc-port=-1 -dns-port=-1 -serf-wan-port=-1".split(" "),
+    "agent",
+    "-server",
     `-bootstrap-expect=${expect}`,
     `-node=${name}`,
     `-bind=${at.address}`,
     `-client=${at.address}`,
-    `-http-port=${ports.http}`,
-    `-server-port=${ports.server}`,
-    `-serf-lan-port=${ports.serf}`,
+    ...portFlags({ http: ports.http, server: ports.server, "serf-lan": ports.serf, grpc: -1, dns: -1, "serf-wan": -1 }),
     `-data-dir=${dataDir}`,
     ...join_.map((address) => `-retry-join=${address}`),
     ...(raftMultiplier === undefined ? [] : ["-hcl", `performance { raft_multiplier = ${raftMultiplier} }`]),
@@ -81,7 +73,8 @@ function serverWords(
   ];
 }
 
-export class ServerProcess {
+/** An agent at a place, which can be killed and started again with the same command line. */
+export class ServerProcess extends Subprocess {
   readonly name: string;
   readonly host: string;
   readonly httpPort: number;
@@ -93,10 +86,8 @@ export class ServerProcess {
   readonly #words: readonly string[];
   /** The file that lists the injected faults, or null if they are disabled. */
   readonly #sicknessFile: string | null;
-  #child: ChildProcess | null = null;
   /** The tool's entry file for the next start. */
   tool: string;
-  log = "";
 
   constructor(
     name: string,
@@ -107,6 +98,7 @@ export class ServerProcess {
     sicknessFile: string | null,
     tool: string = toolFile(),
   ) {
+    super(LOG_CHARS_MAX);
     this.tool = tool;
     this.name = name;
     this.host = at.address;
@@ -120,10 +112,6 @@ export class ServerProcess {
     this.#sicknessFile = sicknessFile;
   }
 
-  get isRunning(): boolean {
-    return this.#child !== null && this.#child.exitCode === null && this.#child.signalCode === null;
-  }
-
   start(): void {
     const file = this.#sicknessFile;
     const command = [
@@ -133,29 +121,7 @@ export class ServerProcess {
       this.tool,
       ...this.#words,
     ];
-    const child = spawn(command[0] as string, command.slice(1), {
-      env: childEnvironment(file === null ? {} : { [SICKNESS_FILE]: file }),
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    running.add(child);
-    child.once("exit", () => running.delete(child));
-    const note = (chunk: Uint8Array): void => {
-      this.log += Buffer.from(chunk).toString();
-      if (this.log.length > LOG_CHARS_MAX) this.log = this.log.slice(-LOG_CHARS_MAX / 2);
-    };
-    child.stdout.on("data", note);
-    child.stderr.on("data", note);
-    this.#child = child;
-  }
-
-  /** Sends a signal. For SIGKILL and SIGTERM, it also waits for the process to exit. */
-  async signal(signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): Promise<void> {
-    const child = this.#child;
-    if (child === null) return;
-    child.kill(signal);
-    if (signal !== "SIGKILL" && signal !== "SIGTERM") return;
-    if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-    this.#child = null;
+    this.spawn(command, { env: childEnvironment(file === null ? {} : { [SICKNESS_FILE]: file }) });
   }
 
   /** Injects disk and clock faults, and waits until they apply. An empty object clears them. */

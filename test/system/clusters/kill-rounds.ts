@@ -109,7 +109,7 @@ export async function killRounds({
       const connections = writers.map(() => new HttpConnection(agent?.ports.http as number));
       const writing = writers.map((writer, n) => writer.write(connections[n] as HttpConnection));
       await pace(LOAD_MS_MIN + random.below(LOAD_MS_MAX - LOAD_MS_MIN));
-      await agent.kill9();
+      await agent.kill();
       watched.log(agent.log());
       await Promise.all(writing);
       for (const connection of connections) connection.close();
@@ -122,7 +122,7 @@ export async function killRounds({
     keep = true;
     throw new Error(`${(error as Error).message}\nThe data directory is kept: ${dir.path}`, { cause: error });
   } finally {
-    await agent?.kill9();
+    await agent?.kill();
     if (!keep) dir.remove();
   }
 }
@@ -139,7 +139,7 @@ export function summary(runtime: RuntimeName, r: KillRoundsResult): string {
 async function killWhileStarting(runtime: RuntimeName, dataDir: string, ports: Ports, random: Random): Promise<void> {
   const starting = await launchAgent({ runtime, dataDir, config: CONFIG, ports });
   await sleep(random.below(700));
-  await starting.kill9();
+  await starting.kill();
 }
 
 /** Checks state that belongs to no writer: the Raft indexes and term, and the agent's log output. */

@@ -7,7 +7,7 @@ import { createClient } from "../../../src/client/command-client.ts";
 import { launch, type Launched } from "../../features/deploy/processes.ts";
 import { eventually, eventuallyWorks, HUNG_MS } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { RUNTIMES, type RuntimeName, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { type RuntimeName, RUNTIMES, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { GroupProcesses } from "./group.ts";
 
 const ROOT = "00000000-0000-4000-8000-000000000001";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
-import type { RuntimeName } from "../conformance/agent-process.ts";
+import type { RuntimeName } from "../../support/process.ts";
 import { FAULTS, needsNetwork, nemesis } from "./nemesis.ts";
 import { whyNoNetwork } from "./network.ts";
 import { assertUnlessBusy } from "../../support/time-bounds.ts";

@@ -7,7 +7,7 @@
 import { parseArgs } from "node:util";
 import { Random } from "../../../src/util/random.ts";
 import { pace } from "../../support/eventually.ts";
-import { RUNTIMES, type RuntimeName } from "../conformance/agent-process.ts";
+import { type RuntimeName, RUNTIMES } from "../../support/process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { History } from "./history.ts";
 import { Network, whyNoNetwork } from "./network.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { toolFile } from "../../support/built.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { type RuntimeName } from "../conformance/agent-process.ts";
+import type { RuntimeName } from "../../support/process.ts";
 import { releasedTool } from "../upgrades/released.ts";
 import { GroupProcesses, LOOPBACK, ServerProcess } from "./group.ts";
 

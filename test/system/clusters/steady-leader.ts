@@ -4,7 +4,7 @@
 //   node test/system/clusters/steady-leader.ts --minutes 60 [--writers 0] [--servers 3] [--runtime node|bun|deno]
 import { parseArgs } from "node:util";
 import { pace } from "../../support/eventually.ts";
-import { RUNTIMES, type RuntimeName } from "../conformance/agent-process.ts";
+import { type RuntimeName, RUNTIMES } from "../../support/process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { HttpConnection } from "./http-connection.ts";
 

@@ -1,7 +1,7 @@
 // Runs the command line against a server that is a real process.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";
+import { childEnvironment, toolCommand } from "../../support/process.ts";
 import type { ServerProcess } from "./group.ts";
 
 const run = promisify(execFile);

@@ -1,7 +1,7 @@
 // A real Consul's answers with ACLs: the areas and runtimes that acl.node.test.ts leaves out.
 import { describe } from "node:test";
+import { RUNTIMES } from "../../support/process.ts";
 import { ACL_AREAS, QUICK_ACL_AREAS, testAclArea } from "./acl-areas.ts";
-import { RUNTIMES } from "./agent-process.ts";
 
 const EXPIRY = "acl-expiry";
 

@@ -1,8 +1,8 @@
 // Replays the recordings of the ACL areas. The suite "programs" has the quick ones on Node, and "slow" has the rest.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { type RuntimeName, toolCommand } from "../../support/process.ts";
 import { acceptedDifferences } from "./accepted.ts";
-import { type RuntimeName, toolCommand } from "./agent-process.ts";
 import { isAclArea, replayArea } from "./replay.ts";
 import { areaNames, loadArea } from "./scenario.ts";
 

@@ -4,10 +4,11 @@ import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { WAIT_MS_MAX } from "../../support/eventually.ts";
-import { type AgentProcess, childEnvironment } from "./agent-process.ts";
+import { childEnvironment } from "../../support/process.ts";
 import { fill } from "./http-step.ts";
 import type { Normaliser } from "./normalise.ts";
 import { type Step, wordsOf } from "./scenario.ts";
+import type { Target } from "./target.ts";
 
 const COMMAND_MS = WAIT_MS_MAX;
 
@@ -15,7 +16,7 @@ const COMMAND_MS = WAIT_MS_MAX;
 export async function cliStep(
   step: Step & { cli: string },
   command: readonly string[],
-  agent: AgentProcess,
+  agent: Target,
   vars: ReadonlyMap<string, unknown>,
   normaliser: Normaliser,
 ): Promise<unknown> {
@@ -36,7 +37,7 @@ export interface Ended {
   err: string;
 }
 
-function run(words: readonly string[], step: Step, agent: AgentProcess): Promise<Ended> {
+function run(words: readonly string[], step: Step, agent: Target): Promise<Ended> {
   const env = childEnvironment({ CONSUL_HTTP_ADDR: agent.base.slice("http://".length), ...step.env });
   const child = spawn(words[0] as string, words.slice(1), { cwd: agent.dir, env, stdio: ["pipe", "pipe", "pipe"] });
   const ended: Ended = { code: null, out: "", err: "" };
@@ -55,7 +56,7 @@ function run(words: readonly string[], step: Step, agent: AgentProcess): Promise
 }
 
 /** Normalises the parts of a command's output that vary between runs, in addition to ids, times and ports. */
-function commandText(text: string, agent: AgentProcess, normaliser: Normaliser): string {
+function commandText(text: string, agent: Target, normaliser: Normaliser): string {
   // These come first, because a random hash or fraction can hold what looks like a port, an id or a duration.
   const plain = text
     .replaceAll(/^(\s*"?Hash"?: +)"?[\w+/=]{20,}"?/gm, "$1<hash>")

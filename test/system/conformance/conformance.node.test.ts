@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { availableParallelism } from "node:os";
 import { describe, test } from "node:test";
+import { type RuntimeName, RUNTIMES, toolCommand } from "../../support/process.ts";
 import { acceptedDifferences } from "./accepted.ts";
-import { type RuntimeName, RUNTIMES, toolCommand } from "./agent-process.ts";
 import { isAclArea, type Outcome, replayArea } from "./replay.ts";
 import { type Area, areaNames, loadArea } from "./scenario.ts";
 

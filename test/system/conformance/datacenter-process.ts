@@ -1,14 +1,15 @@
 // A multi-process datacenter for replaying scenarios: three servers and a client agent. The client agent stands in for
 // the single recorded agent and receives all requests.
+import { type AgentProcessOptions, type RuntimeName, startAgentProcess } from "../../support/process.ts";
 import { GroupProcesses } from "../clusters/group.ts";
-import { type AgentProcess, type AgentProcessOptions, type RuntimeName, startAgentProcess } from "./agent-process.ts";
+import type { Target } from "./target.ts";
 
 /** Starts all four agents. @throws Error with their logs if they do not find each other. */
 export async function startDatacenterProcess(
   command: readonly string[],
   runtime: RuntimeName,
   options: AgentProcessOptions,
-): Promise<AgentProcess> {
+): Promise<Target> {
   const { dc = "dc1", config = {} } = options;
   const group = await GroupProcesses.start([runtime, runtime, runtime], { words: [`-datacenter=${dc}`] });
   try {

@@ -3,20 +3,16 @@
 import { createSocket } from "node:dgram";
 import { decode, encode, type Record as DnsRecord, RECURSION_DESIRED } from "dns-packet";
 import { WAIT_MS_MAX } from "../../support/eventually.ts";
-import type { AgentProcess } from "./agent-process.ts";
 import { canonical } from "./compare.ts";
 import type { Normaliser } from "./normalise.ts";
 import type { Step } from "./scenario.ts";
+import type { Target } from "./target.ts";
 
 const ANSWER_MS = WAIT_MS_MAX;
 /** The record fields that recordings contain. */
 const RECORD_FIELDS = ["name", "type", "ttl", "data"];
 
-export async function dnsStep(
-  step: Step & { dns: string },
-  agent: AgentProcess,
-  normaliser: Normaliser,
-): Promise<unknown> {
+export async function dnsStep(step: Step & { dns: string }, agent: Target, normaliser: Normaliser): Promise<unknown> {
   const [type, name] = step.dns.split(" ") as [string, string];
   const query = encode({
     type: "query",

@@ -1,9 +1,9 @@
 // Sends a scenario's HTTP request and returns the reply in the recordings' format.
 import { eventually, WAIT_MS_MAX } from "../../support/eventually.ts";
-import type { AgentProcess } from "./agent-process.ts";
 import { at, canonical, MESSAGE, remove, sorted } from "./compare.ts";
 import { type Normaliser, shapeOf } from "./normalise.ts";
 import type { Step } from "./scenario.ts";
+import type { Target } from "./target.ts";
 
 /** These identify messages from Consul's libraries, which another implementation may word differently. */
 const LIBRARY_WORDS = [
@@ -49,7 +49,7 @@ interface Received {
 /** @param vars saved values; the step adds its own. */
 export async function httpStep(
   step: Step & { http: string },
-  agent: AgentProcess,
+  agent: Target,
   vars: Map<string, unknown>,
   normaliser: Normaliser,
 ): Promise<unknown> {
@@ -75,7 +75,7 @@ export async function httpStep(
 
 async function send(
   step: Step & { http: string },
-  agent: AgentProcess,
+  agent: Target,
   vars: ReadonlyMap<string, unknown>,
 ): Promise<Received> {
   const space = step.http.indexOf(" ");

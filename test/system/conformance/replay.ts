@@ -6,8 +6,8 @@
 //   node test/system/conformance/replay.ts --through client                 a client agent of three servers answers
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { type RuntimeName, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { acceptedDifferences } from "./accepted.ts";
-import { type AgentProcess, type RuntimeName, startAgentProcess, toolCommand } from "./agent-process.ts";
 import { cliStep } from "./cli-step.ts";
 import { differences } from "./compare.ts";
 import { startDatacenterProcess } from "./datacenter-process.ts";
@@ -15,6 +15,7 @@ import { dnsStep } from "./dns-step.ts";
 import { httpStep } from "./http-step.ts";
 import { Normaliser } from "./normalise.ts";
 import { type Area, areaNames, loadArea, type Scenario, type Step, stepId } from "./scenario.ts";
+import type { StartTarget, Target } from "./target.ts";
 
 /** The ACL areas run only on request, because one waits a minute for a token to expire: see acl-areas.ts. */
 export const isAclArea = (name: string): boolean => name.startsWith("acl");
@@ -37,7 +38,7 @@ export interface Outcome {
 export async function replayArea(
   area: Area,
   command: readonly string[],
-  start: typeof startAgentProcess = startAgentProcess,
+  start: StartTarget = startAgentProcess,
 ): Promise<Outcome[]> {
   const agent = await start(command, area.agent);
   const vars = new Map<string, unknown>(Object.entries(area.vars));
@@ -60,7 +61,7 @@ export async function replayArea(
 async function answerTo(
   step: Step,
   command: readonly string[],
-  agent: AgentProcess,
+  agent: Target,
   vars: Map<string, unknown>,
   normaliser: Normaliser,
 ): Promise<unknown> {
@@ -97,7 +98,7 @@ async function main(): Promise<number> {
     flags.command === undefined
       ? flags.runtime.split(",").map((runtime) => [runtime, toolCommand(runtime as RuntimeName)])
       : [[flags.command, flags.command.split(" ")]];
-  const start: typeof startAgentProcess = (command, options = {}) =>
+  const start: StartTarget = (command, options = {}) =>
     flags.through === "client"
       ? startDatacenterProcess(command, flags.runtime as RuntimeName, options)
       : startAgentProcess(command, options);

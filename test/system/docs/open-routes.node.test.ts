@@ -20,7 +20,7 @@ const REFUSED_HERE = ["PUT /v1/acl/bootstrap"];
 
 test("exactly the listed routes answer without a token, and the filtered ones show no row", async (t) => {
   const agent = await launchAgent({ config: SETTINGS });
-  t.after(() => agent.stop());
+  t.after(() => agent.terminate());
   const isUp = async () => (await agent.send("GET", "/v1/catalog/nodes", undefined, HEADERS)).text.includes('"n1"');
   await eventually("the agent", () => isUp().catch(() => false));
   const fixtures = await populate({ fetch: agent.send.bind(agent), advance: async () => {} } as unknown as TestAgent);

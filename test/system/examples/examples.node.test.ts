@@ -53,7 +53,7 @@ describe("examples", () => {
     for (const child of children) child.kill("SIGKILL");
     service.closeAllConnections();
     service.close();
-    await agent?.kill9();
+    await agent?.kill();
     rmSync(dir, { recursive: true, force: true });
   });
 

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { eventually, pace, temporaryDir } from "../../support/eventually.ts";
-import { runtimeCommand, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { filesUnder, writeFiles } from "./manual.ts";
 
 test("under bun --hot, the manual's program leaves one instance, and its newest version leads", async (t) => {

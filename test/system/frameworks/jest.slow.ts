@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { build } from "esbuild";
-import { type AgentProcess, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
-import { runtimeCommand } from "../conformance/agent-process.ts";
+import { type AgentProcess, runtimeCommand, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
 import { succeed } from "../package/built-package.ts";
 import { leadingProgram, ownClientProgram, undefinedOptionsProgram } from "../package/typed-programs.ts";
 import { writeFiles } from "./manual.ts";
@@ -86,7 +85,7 @@ describe("require", () => {
       assert.equal((await agent.send("PUT", `/v1/${path}`, body)).status, 200);
   });
   after(async () => {
-    await agent?.stop();
+    await agent?.terminate();
     dir?.remove();
   });
 

@@ -1,8 +1,7 @@
 // Runs the manual's lines for plain `fetch` on each runtime.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
-import { runtimeCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
 import { succeed } from "../package/built-package.ts";
 import { filesUnder, writeFiles } from "./manual.ts";
 
@@ -10,7 +9,7 @@ test("the manual's plain fetch tells a value, a missing key and a wrong address 
   const { path, remove } = temporaryDir();
   t.after(remove);
   const agent = await startAgent();
-  t.after(() => agent.stop());
+  t.after(() => agent.terminate());
   writeFiles(path, filesUnder("Plain fetch"));
   for (const runtime of RUNTIMES) {
     const read = (address: string) =>

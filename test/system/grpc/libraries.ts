@@ -8,7 +8,7 @@ import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { childEnvironment } from "../conformance/agent-process.ts";
+import { childEnvironment } from "../../support/process.ts";
 
 const CLIENTS = fileURLToPath(new URL("clients/", import.meta.url));
 const VERSIONS = { python: "1.86.1", go: "1.86.0", java: "1.86.0" };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { envoyUnavailable, startEnvoy } from "../../support/envoy.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 import { apiOf } from "./scene.ts";
 
 test(

@@ -8,7 +8,7 @@ import type { TestContext } from "node:test";
 import { promisify } from "node:util";
 import type { XdsClient } from "../../../src/types/xds.ts";
 import { eventually } from "../../support/eventually.ts";
-import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";
+import { childEnvironment, toolCommand } from "../../support/process.ts";
 import { type Caller, type Library, startCaller } from "./libraries.ts";
 
 /** Starts a gRPC server that replies with its name, and returns its port. It never answers the method `Hang`. */

@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 import { GroupProcesses } from "../clusters/group.ts";
 import { freePorts } from "../../support/ports.ts";
-import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { LIBRARIES } from "./libraries.ts";
 import { apiOf, distinct, reach, startBackend } from "./scene.ts";
 
@@ -81,7 +81,7 @@ test(`no call of gRPC for ${LIBRARIES.join(", ")} fails during changes`, { timeo
       agent = await startAgentProcess(toolCommand("node"), { role: "client", args, after: agent });
     };
     phase = "a restart, with a split that changes meanwhile";
-    await agent.kill!();
+    await agent.kill();
     await split("b,c", apiOf((await group.leader()).base));
     await flows("a");
     await restart();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { createClient } from "../../../src/client/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 import { cases } from "../traffic/cases.ts";
 import { type Caller, judge, nameOf, stage, whole } from "../traffic/stage.ts";
 import { LIBRARIES } from "./libraries.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 import { LIBRARIES } from "./libraries.ts";
 import { apiOf, reach, startBackend } from "./scene.ts";
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
+import { type RuntimeName, RUNTIMES, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import { freePorts } from "../../support/ports.ts";
-import { type RuntimeName, RUNTIMES, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { type Caller, LIBRARIES } from "./libraries.ts";
 import { apiOf, distinct, reach, startBackend } from "./scene.ts";
 
@@ -173,7 +173,7 @@ for (const runtime of RUNTIMES)
         ),
       );
       await reach(callers, "d", "greeter");
-      await far.kill!();
+      await far.kill();
       await api.maintain("b", false);
       await reach(callers, "b", "greeter");
     });

@@ -1,6 +1,6 @@
 // A client that has few local ports, and whose agent is not on a loopback address.
 import { test } from "node:test";
-import { RUNTIMES } from "../conformance/agent-process.ts";
+import { RUNTIMES } from "../../support/process.ts";
 import { runScene, skipWithoutNamespaces } from "./namespace.ts";
 
 const skip = skipWithoutNamespaces();

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { runtimeCommand, type RuntimeName, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand, type RuntimeName, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { sceneCommand, shell } from "./namespace.ts";
 
 /** Linux reuses a port in TIME_WAIT only for loopback addresses. */

@@ -12,7 +12,7 @@ import { Machine } from "../../features/init/machines.ts";
 import { testConfig } from "../../support/agent.ts";
 import { certificate } from "../../support/certificate.ts";
 import { eventually, pace } from "../../support/eventually.ts";
-import { RUNTIMES } from "../conformance/agent-process.ts";
+import { RUNTIMES } from "../../support/process.ts";
 import { sceneCommand } from "./namespace.ts";
 
 sceneCommand();

@@ -1,6 +1,6 @@
 // A server whose ACLs deny by default, without a gossip key or mutual TLS, and agents beyond loopback.
 import { test } from "node:test";
-import { RUNTIMES } from "../conformance/agent-process.ts";
+import { RUNTIMES } from "../../support/process.ts";
 import { runScene, skipWithoutNamespaces } from "./namespace.ts";
 
 const skip = skipWithoutNamespaces();

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
-import { type AgentProcess, startAgentProcess } from "../conformance/agent-process.ts";
+import { type AgentProcess, startAgentProcess } from "../../support/process.ts";
 import { sceneCommand, shell } from "./namespace.ts";
 
 const command = sceneCommand();
@@ -68,7 +68,7 @@ await eventually("the member is saved", () =>
   readFileSync(join(data, "serf%2Flocal.snapshot"), "utf8").includes("stranger"),
 );
 
-await server.kill!();
+await server.kill();
 const before = filesIn(data);
 for (const words of [["agent", "-config-file"], ["validate"]]) {
   const file = join(server.dir, "agent.json");

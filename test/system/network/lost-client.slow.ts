@@ -1,6 +1,6 @@
 // TCP keep-alive under real packet loss.
 import { test } from "node:test";
-import { RUNTIMES } from "../conformance/agent-process.ts";
+import { RUNTIMES } from "../../support/process.ts";
 import { CONFINED_DENO, runScene, skipWithoutNamespaces } from "./namespace.ts";
 
 const skip = skipWithoutNamespaces();

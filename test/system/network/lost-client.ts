@@ -1,7 +1,7 @@
 // A scene: a client in another network namespace fills its limit with blocking queries. Then all its packets are lost.
 import { spawn } from "node:child_process";
 import { eventually, within } from "../../support/eventually.ts";
-import { startAgentProcess } from "../conformance/agent-process.ts";
+import { startAgentProcess } from "../../support/process.ts";
 import { put, sceneCommand, shell } from "./namespace.ts";
 
 const command = sceneCommand();

@@ -6,7 +6,7 @@ import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { compileCache, toolFile } from "../../support/built.ts";
 import { temporaryDir } from "../../support/eventually.ts";
-import { type AgentProcess, runtimeCommand, type RuntimeName, toolCommand } from "../conformance/agent-process.ts";
+import { type AgentProcess, runtimeCommand, type RuntimeName, toolCommand } from "../../support/process.ts";
 
 const UNSHARE = [
   ...(process.getuid?.() === 0 ? [] : ["--map-root-user"]),

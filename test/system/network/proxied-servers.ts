@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { connect, createServer } from "node:net";
 import { eventually } from "../../support/eventually.ts";
-import { type AgentProcess, startAgentProcess } from "../conformance/agent-process.ts";
+import { type AgentProcess, startAgentProcess } from "../../support/process.ts";
 import { put, sceneCommand, shell } from "./namespace.ts";
 
 const proxies = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((name) => [name, name.toLowerCase()]);

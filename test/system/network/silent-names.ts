@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { eventually } from "../../support/eventually.ts";
-import { startAgentProcess } from "../conformance/agent-process.ts";
+import { startAgentProcess } from "../../support/process.ts";
 import { put, sceneCommand, shell } from "./namespace.ts";
 
 const command = sceneCommand();

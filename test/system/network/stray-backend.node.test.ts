@@ -8,8 +8,8 @@ import { test, type TestContext } from "node:test";
 import { createClient } from "../../../src/client/index.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
+import { RUNTIMES, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { joining, MixedAgents, read } from "../clusters/mixed-agents.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 
 const missing = ["haproxy", "nginx"].find((program) => spawnSync(program, ["-v"]).status !== 0);
 const skip = missing !== undefined && `${missing} is not installed`;
@@ -154,7 +154,7 @@ for (const runtime of RUNTIMES)
     }
     const app = createClient({ addresses: [agent.base] });
     await app.kv.put("a", "1");
-    await agent.kill!();
+    await agent.kill();
     agent = await startAgentProcess(toolCommand(runtime), { after: agent });
     assert.equal((await app.kv.increment("a")).value, 1);
   });

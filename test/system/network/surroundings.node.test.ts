@@ -1,7 +1,7 @@
 // Agents in a network whose resolver is silent, or whose environment names a proxy.
 // Runner: 0.25 cores
 import { test } from "node:test";
-import { RUNTIMES } from "../conformance/agent-process.ts";
+import { RUNTIMES } from "../../support/process.ts";
 import { CONFINED_DENO, runScene, skipWithoutNamespaces } from "./namespace.ts";
 
 const skip = skipWithoutNamespaces();

@@ -32,7 +32,7 @@ export function storyTest(runtime: RuntimeName): void {
       let agent: AgentProcess = await startAgent({ runtime, dataDir: dir.path });
       const web = await healthyServer();
       t.after(async () => {
-        await agent.stop();
+        await agent.terminate();
         await web.close();
         dir.remove();
       });
@@ -112,7 +112,7 @@ export function storyTest(runtime: RuntimeName): void {
             .map(({ CheckID, Status }: { CheckID: string; Status: string }) => [CheckID, Status]),
         ];
         const before = await everything();
-        await agent.kill9();
+        await agent.kill();
         agent = await startAgent({ runtime, dataDir: dir.path, ports: agent.ports });
         assert.deepEqual(await everything(), before);
         const [held] = (await agent.send("GET", "/v1/kv/app/leader")).json();
@@ -123,7 +123,7 @@ export function storyTest(runtime: RuntimeName): void {
       });
 
       await t.test("the agent exits when it is asked to stop", async () => {
-        await agent.stop();
+        await agent.terminate();
         assert.match(agent.log(), /Caught: signal=terminated/);
         assert.doesNotMatch(agent.log(), /this is a bug|unhandled/i);
       });

@@ -15,7 +15,7 @@ export function clientSuite(runtime: RuntimeName): void {
     before(async () => {
       started = await startAgent({ runtime, config: { dns_config: { enable_truncate: true } } });
     });
-    after(() => started?.stop());
+    after(() => started?.terminate());
     curlTests(agent);
     digTests(agent);
     npmConsulTests(agent);

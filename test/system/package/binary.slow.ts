@@ -13,9 +13,8 @@ import { buildCommit } from "../../../scripts/build-commit.ts";
 import { buildDebian } from "../../../scripts/debian.ts";
 import { checkRun } from "../../features/deploy/processes.ts";
 import { checkTrees } from "../../features/deploy/trees.ts";
-import { eventually, temporaryDir } from "../../support/process.ts";
+import { type AgentProcessOptions, eventually, startAgentProcess, temporaryDir } from "../../support/process.ts";
 import { freePorts } from "../../support/ports.ts";
-import { type AgentProcessOptions, startAgentProcess } from "../conformance/agent-process.ts";
 import { checkTour } from "./console-examples.ts";
 import { checkStream } from "./xds-stream.ts";
 

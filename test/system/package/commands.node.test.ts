@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { delimiter, join } from "node:path";
 import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { eventually } from "../../support/process.ts";
-import { startAgentProcess } from "../conformance/agent-process.ts";
+import { eventually, startAgentProcess } from "../../support/process.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const bin = join(root, "node_modules/.bin");

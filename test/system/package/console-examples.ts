@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type AgentProcess, childEnvironment } from "../conformance/agent-process.ts";
+import { type AgentProcess, childEnvironment } from "../../support/process.ts";
 
 export const root = fileURLToPath(new URL("../../../", import.meta.url));
 const read = (path: string): string => readFileSync(join(root, path), "utf8");

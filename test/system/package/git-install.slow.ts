@@ -5,8 +5,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import tools from "../../../tools/package.json" with { type: "json" };
-import { temporaryDir } from "../../support/process.ts";
-import { runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
+import { runtimeCommand, startAgentProcess, temporaryDir } from "../../support/process.ts";
 import { makeRepository, runProgram, succeed } from "./built-package.ts";
 import { oldRuntime } from "./old-runtime.ts";
 

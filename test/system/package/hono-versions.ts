@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, globSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { startAgentProcess } from "../conformance/agent-process.ts";
+import { startAgentProcess } from "../../support/process.ts";
 import { type BuiltPackage, succeed } from "./built-package.ts";
 
 /** The first version and a recent one of Hono 4, and the one that the project uses. */

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import type { RuntimeName } from "../conformance/agent-process.ts";
+import type { RuntimeName } from "../../support/process.ts";
 import { succeed } from "./built-package.ts";
 
 const { arch } = process;

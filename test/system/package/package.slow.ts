@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "../../support/ports.ts";
-import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../support/process.ts";
 import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";

@@ -7,9 +7,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
-import { eventually } from "../../support/process.ts";
+import { childEnvironment, eventually, startAgentProcess, toolCommand } from "../../support/process.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { checkTour, plain, root, section, tour, type } from "./console-examples.ts";
 
 /** Replaces the page's ports with the test's. */

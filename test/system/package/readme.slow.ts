@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { startAgentProcess } from "../conformance/agent-process.ts";
+import { startAgentProcess } from "../../support/process.ts";
 import { makeRepository } from "./built-package.ts";
 import { plain, root, tour } from "./console-examples.ts";
 import { pinVersions } from "./readme-worker.ts";

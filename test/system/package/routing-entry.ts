@@ -10,7 +10,7 @@ import { test, type TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
 import { bundle, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../../support/eventually.ts";
-import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../support/process.ts";
 import { startWorker } from "./app-entries.ts";
 import { type BuiltPackage, succeed } from "./built-package.ts";
 import { root } from "./console-examples.ts";

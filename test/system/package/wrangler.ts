@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { delimiter, join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
-import { childEnvironment } from "../conformance/agent-process.ts";
+import { childEnvironment } from "../../support/process.ts";
 
 const root = join(import.meta.dirname, "../../..");
 

@@ -4,7 +4,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { childEnvironment } from "../conformance/agent-process.ts";
+import { childEnvironment } from "../../support/process.ts";
 import { firstBytes, intentions, Site, tcpApp } from "./mesh.ts";
 
 const skip = spawnSync("consul", ["version"]).status !== 0 && "there is no consul on the PATH";

@@ -97,8 +97,8 @@ test("sidecars call another datacenter, and fail over to it", async (t) => {
   });
 
   await t.test("traffic to it goes on while its servers are away, even if this agent restarts", async () => {
-    await away.agent.kill!();
-    await home.agent.kill!();
+    await away.agent.kill();
+    await home.agent.kill();
     await home.startAgain();
     await home.ask("PUT", "agent/check/pass/service:api-sidecar-proxy");
     await home.reports("web", "denied", /roots of "dc2"/);

@@ -64,7 +64,7 @@ test(
       }) as Promise<Socket>;
     };
     const restart = async (): Promise<void> => {
-      await site.agent.kill!();
+      await site.agent.kill();
       await site.startAgain();
       await site.settled();
     };
@@ -85,7 +85,7 @@ test(
     assert.deepEqual([await exchange(web, "a"), await exchange(fresh, "b")], ["a", "b"]);
 
     // The sidecar is frozen, so it learns of this deny only from a new agent that never knew the allow.
-    await site.agent.kill!();
+    await site.agent.kill();
     await db.until("control_plane.connected_state", (state) => state === 0);
     process.kill(-db.pid, "SIGSTOP");
     await site.startAgain();

@@ -115,7 +115,7 @@ test("checks keep their ports over a restart, and a port that was in use is the 
   assert.deepEqual([await add("web"), await add("api")], [2, 0]);
   const file = join(dir.path, "exposed-ports.json");
   await eventually("it is saved", () => existsSync(file) && readFileSync(file, "utf8").includes(`"api"`));
-  await site.agent.kill!();
+  await site.agent.kill();
   await site.startAgain();
   assert.deepEqual([await portOf("api"), await portOf("shop"), await portOf("web")], [first, first + 1, first + 2]);
 });

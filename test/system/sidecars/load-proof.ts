@@ -114,7 +114,7 @@ test("no request fails while the mesh changes", async (t) => {
       // As in Consul, checks start out critical. Only one with a TTL that has been renewed keeps its status.
       for (const name of ["api", "canary", "db"])
         await site.ask("PUT", `agent/check/pass/service:${name}-sidecar-proxy`);
-      await site.agent.kill!();
+      await site.agent.kill();
       await site.startAgain();
       await site.settled();
       await shiftTo("canary");

@@ -15,7 +15,7 @@ import {
   type RuntimeName,
   startAgentProcess,
   toolCommand,
-} from "../conformance/agent-process.ts";
+} from "../../support/process.ts";
 
 /** A port that nothing uses. */
 export const freePort = async (): Promise<number> => (await freePorts(1))[0]!;

@@ -11,7 +11,7 @@ import { manage, ROOT, withServer } from "../../agent/acl/fixture.ts";
 import { envoyUnavailable, startEnvoy } from "../../support/envoy.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { startAgentProcess, toolCommand } from "../../support/process.ts";
 import { call, freePort, httpApp, intentions, Site, speaks } from "./mesh.ts";
 
 const skip = envoyUnavailable();
@@ -33,7 +33,7 @@ test("an Envoy that restarts while the servers are away gets its last configurat
   await site.write(rules("/new"));
   await eventually("the new path is open", async () => (await call(toApi, "/new")).status === 200);
 
-  await server.kill!();
+  await server.kill();
   await first.stop();
   await eventually("its stream has ended", async () => (await site.ask("GET", "agent/xds/clients")).length === 0);
   await site.envoyFor("api", first.port, SecretID);

@@ -381,7 +381,7 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
   test("traffic goes on, and stays guarded, while the agent is down", async () => {
     const stranger = await site.leaf("stranger");
     const other = await site.leaf("other");
-    await site.agent.kill!();
+    await site.agent.kill();
     await Promise.all(
       [web, db, api].map((envoy) => envoy.until("control_plane.connected_state", (state) => state === 0)),
     );

@@ -7,7 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { envoyUnavailable } from "../../support/envoy.ts";
 import { eventually } from "../../support/eventually.ts";
-import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";
+import { childEnvironment, toolCommand } from "../../support/process.ts";
 import { call, freePort, httpApp, intentions, Site } from "./mesh.ts";
 
 const ROOT = "a4c1f0de-0000-4000-8000-000000000004";

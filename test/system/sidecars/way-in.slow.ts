@@ -12,8 +12,8 @@ import { test } from "node:test";
 import { envoyUnavailable } from "../../support/envoy.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
+import { childEnvironment, toolCommand } from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
-import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";
 import { httpApp, Site } from "./mesh.ts";
 
 const ROOT = "a4c1f0de-0000-4000-8000-000000000003";

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { consulVersion } from "../../features/migration/consul/lab.ts";
 import { eventually } from "../../support/eventually.ts";
-import { RUNTIMES } from "../conformance/agent-process.ts";
+import { RUNTIMES } from "../../support/process.ts";
 import { startFirst } from "./federation-rows.ts";
 import type { Link } from "./links.ts";
 import { Machine, type Running } from "./machine.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { eventuallyWorks } from "../../support/eventually.ts";
+import { RUNTIMES } from "../../support/process.ts";
 import type { ServerProcess } from "../clusters/group.ts";
-import { RUNTIMES } from "../conformance/agent-process.ts";
 import type { Link } from "./links.ts";
 import {
   ask,

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { eventuallyWorks, temporaryDir } from "../../support/eventually.ts";
 import { grpcTlsOff } from "../../features/migration/consul/lab.ts";
+import { childEnvironment, runtimeCommand, type RuntimeName } from "../../support/process.ts";
 import type { Place } from "../clusters/group.ts";
-import { childEnvironment, type RuntimeName, runtimeCommand } from "../conformance/agent-process.ts";
 import { type Scene, TOOL } from "./scene.ts";
 
 /** What a command has written. In a terminal, all of it is in `out`. */

@@ -5,10 +5,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { toolFile } from "../../support/built.ts";
 import { eventuallyWorks, temporaryDir } from "../../support/eventually.ts";
+import type { RuntimeName } from "../../support/process.ts";
 import { type TestAuthority, testAuthority } from "../../support/test-authority.ts";
 import { GroupProcesses, type Place, ServerProcess } from "../clusters/group.ts";
 import { Network } from "../clusters/network.ts";
-import type { RuntimeName } from "../conformance/agent-process.ts";
 import { type Link, Links } from "./links.ts";
 import { DNS_PORT, put } from "./requests.ts";
 

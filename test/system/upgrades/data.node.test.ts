@@ -25,9 +25,9 @@ for (const runtime of RUNTIMES)
         for (const path of ASKED) assert.equal((await agent.send("GET", path)).text, recording.answers[path], path);
         assert.equal((await agent.send("PUT", "/v1/kv/next", "x")).text, "true");
         assert.equal((await agent.send("DELETE", "/v1/kv/next")).text, "true");
-        assert.notEqual(await agent.stop(), null, agent.log());
+        assert.notEqual(await agent.terminate(), null, agent.log());
       } finally {
-        await agent.kill9();
+        await agent.kill();
       }
     } finally {
       rmSync(dir, { recursive: true });

@@ -8,8 +8,8 @@ import { VERSION } from "../../../src/version.ts";
 import { Machine } from "../../features/init/machines.ts";
 import { toolFile } from "../../support/built.ts";
 import { pace } from "../../support/eventually.ts";
+import { runtimeCommand } from "../../support/process.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
-import { runtimeCommand } from "../conformance/agent-process.ts";
 import { releasedTool } from "./released.ts";
 
 const CURRENT = [...runtimeCommand("node"), toolFile()];

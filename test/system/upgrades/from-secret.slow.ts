@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fleet, wipe } from "../../features/init/secrets/fleet.ts";
-import { runtimeCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand } from "../../support/process.ts";
 import { releasedTool } from "./released.ts";
 
 const idOf = (at: number): string => `00000000-0000-4000-8000-00000000000${at}`;

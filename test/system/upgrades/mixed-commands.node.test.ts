@@ -6,8 +6,8 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { toolFile } from "../../support/built.ts";
 import { eventually, HUNG_MS, temporaryDir } from "../../support/eventually.ts";
+import { childEnvironment } from "../../support/process.ts";
 import { GroupProcesses, type ServerProcess } from "../clusters/group.ts";
-import { childEnvironment } from "../conformance/agent-process.ts";
 import { releasedTool } from "./released.ts";
 
 const OLD = releasedTool();

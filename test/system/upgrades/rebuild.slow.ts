@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Machine } from "../../features/init/machines.ts";
 import { temporaryDir } from "../../support/eventually.ts";
-import { runtimeCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand } from "../../support/process.ts";
 import { releasedTool } from "./released.ts";
 
 test("an archive and a snapshot that 0.8.0 wrote rebuild its datacenter after the upgrade", async (t) => {

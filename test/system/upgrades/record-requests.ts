@@ -7,7 +7,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { brotliCompressSync } from "node:zlib";
-import { startAgentProcess } from "../conformance/agent-process.ts";
+import { startAgentProcess } from "../../support/process.ts";
 import { HEADERS, type Recorded, requestsFile, SETTINGS } from "./recorded-requests.ts";
 
 const document = JSON.parse(readFileSync(new URL("../../../src/http/openapi.json", import.meta.url), "utf8"));

@@ -11,8 +11,8 @@ import { startEdge } from "../../features/invited-worker/edge.ts";
 import { inviteEdge } from "../../features/invited-worker/linked.ts";
 import { Machine } from "../../features/init/machines.ts";
 import { temporaryDir } from "../../support/eventually.ts";
+import { runtimeCommand } from "../../support/process.ts";
 import { type TestAuthority, testAuthority } from "../../support/test-authority.ts";
-import { runtimeCommand } from "../conformance/agent-process.ts";
 import { releasedWorker } from "./released-worker.ts";
 import { releasedTool } from "./released.ts";
 

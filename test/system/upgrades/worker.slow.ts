@@ -91,7 +91,7 @@ for (const [what, isReleased] of [
     await spoke.start();
     await eventuallyWorks("it is back", () => isThere("passing"));
     assert.equal((await spoke.put("/v1/agent/leave")).status, 200);
-    assert.equal(await spoke.end(null), 0);
+    assert.equal(await spoke.ended, 0);
     await eventuallyWorks(
       "it is out of the catalog",
       async () => (await worker.text("/v1/catalog/node/m1")).trim() === "null",

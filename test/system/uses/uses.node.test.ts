@@ -11,8 +11,8 @@ import { build } from "esbuild";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { codeIn, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { buildIfStale } from "../../support/built.ts";
+import { runtimeCommand, startAgentProcess } from "../../support/process.ts";
 import { root } from "../../support/suites.ts";
-import { runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
 import { section } from "../package/console-examples.ts";
 
 const COMMAND = [...runtimeCommand("node"), join(root, "dist/cli.js")];

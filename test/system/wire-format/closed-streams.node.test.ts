@@ -11,7 +11,7 @@ import { BEFORE_IDLE_MS } from "../../support/eventually.ts";
 
 let agent;
 before(async () => void (agent = await startAgent()));
-after(() => agent.stop());
+after(() => agent.terminate());
 
 for (const path of ["/v1/watch/kv/a", "/v1/agent/monitor?loglevel=error", "/v1/agent/metrics/stream"])
   for (const when of ["before", "after"])

@@ -7,7 +7,7 @@ import { RUNTIMES, startAgent } from "../../support/process.ts";
 for (const runtime of RUNTIMES)
   test(`an agent on ${runtime} serves a long compact stream, refuses a longer one, and forgets closed ones`, async (t) => {
     const agent = await startAgent({ runtime });
-    t.after(() => agent.kill9());
+    t.after(() => agent.kill());
     const stem = "x".repeat(115);
     const stream = new CompactReader(await fetch(agent.base + compactPath(keyNames(256, stem))));
     assert.equal((await stream.take(256)).filter(({ Event }) => Event === "state").length, 256);

@@ -13,7 +13,7 @@ for (const runtime of RUNTIMES) {
     before(async () => {
       agent = await startAgent({ runtime, config: { http_config: { response_headers: { "X-Team": "Équipe 日本" } } } });
     });
-    after(() => agent?.stop());
+    after(() => agent?.terminate());
 
     const send = async (method: string, target: string, body?: string): Promise<RawAnswer> => {
       const answer = await exchange(agent.ports.http, requestBytes(method, target, body));

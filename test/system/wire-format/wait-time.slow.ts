@@ -8,7 +8,7 @@ import { assertInTime } from "../../support/time-bounds.ts";
 for (const runtime of RUNTIMES)
   test(`a blocking query on ${runtime} times out at most 1/16 after its wait time`, async (t) => {
     const agent = await startAgent({ runtime });
-    t.after(() => agent.stop());
+    t.after(() => agent.terminate());
     const read = (query: string) => exchange(agent.ports.http, requestBytes("GET", `/v1/kv/absent${query}`));
     const index = (await read(""))?.header("X-Consul-Index");
     const from = performance.now();

@@ -40,7 +40,7 @@ async function idleClosed(port: number): Promise<void> {
 
 async function watched(t: TestContext, runtime: RuntimeName): Promise<void> {
   const agent = await startAgent({ runtime, config: { http_config: { idle_timeout: "10s" } } });
-  t.after(() => agent.kill9());
+  t.after(() => agent.kill());
   const over = new AbortController();
   const url = `${agent.base}/v1/watch/kv/a/?recurse`;
   const response = await fetch(url, { signal: over.signal, headers: { "accept-encoding": "gzip" } });
@@ -71,7 +71,7 @@ async function watched(t: TestContext, runtime: RuntimeName): Promise<void> {
     return lastSaid;
   })().catch(() => "cut");
   // Null would mean that it had to be killed.
-  assert.notEqual(await agent.stop(), null);
+  assert.notEqual(await agent.terminate(), null);
   // A watch never ends by itself, so its reader must see either a broken connection or an end message.
   assert.match(await ended, /^(cut|end)$/);
 }

@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { formatInvitation } from "../../../../src/features/init/joining/invitation-text.ts";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
-import { toolCommand } from "../../../system/conformance/agent-process.ts";
 import { forShell } from "../../../../src/util/shell-word.ts";
 import { createServer } from "node:net";
+import { toolCommand } from "../../../support/process.ts";
 
 const skip = spawnSync("script", ["--version"]).status !== 0 && "script from util-linux is missing";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import type { RuntimeName } from "../../../system/conformance/agent-process.ts";
+import type { RuntimeName } from "../../../support/process.ts";
 import { Machine, type Ran } from "../machines.ts";
 
 export class Fleet {

@@ -5,7 +5,7 @@ import { test, type TestContext } from "node:test";
 import { bundle, LocalWorker } from "../../../runtimes/cloudflare/local-worker.ts";
 import { envoyUnavailable, startEnvoy } from "../../../support/envoy.ts";
 import { freePorts } from "../../../support/ports.ts";
-import { childEnvironment, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { childEnvironment, startAgentProcess, toolCommand } from "../../../support/process.ts";
 
 const TOKEN = "11111111-2222-3333-4444-555555555555";
 const skip = envoyUnavailable();

@@ -1,14 +1,14 @@
 // Agents of a real Consul and of Proconsul, as processes on loopback, with ACLs. `consul` must be on the PATH.
 // If FIRST_PORT is set, ports count up from there. Otherwise they are random.
-import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { execFile, spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { parseJson } from "../../../../src/util/json.ts";
 import { eventually, WAIT_MS_MAX, temporaryDir } from "../../../support/eventually.ts";
 import { freePorts } from "../../../support/ports.ts";
-import { childEnvironment, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { childEnvironment, toolCommand } from "../../../support/process.ts";
+import { Subprocess } from "../../../support/subprocess.ts";
 import { type Ask, ROOT_TOKEN } from "./sample.ts";
 
 export type Program = "consul" | "proconsul";
@@ -26,16 +26,16 @@ export const grpcTlsOff = (program: Program): object =>
 const commandOf = (program: Program) =>
   (program === "consul" ? ["consul"] : toolCommand("node")) as [string, ...string[]];
 
-export class LabAgent {
+export class LabAgent extends Subprocess {
   readonly program: Program;
   readonly name: string;
   readonly ports: Ports;
   readonly dataDir: string;
   readonly base: string;
   readonly #flags: readonly string[];
-  #child: ChildProcess | null = null;
 
   constructor(program: Program, name: string, ports: Ports, dataDir: string, flags: readonly string[]) {
+    super();
     this.program = program;
     this.name = name;
     this.ports = ports;
@@ -44,34 +44,20 @@ export class LabAgent {
     this.#flags = flags;
   }
 
-  get isRunning(): boolean {
-    return this.#child !== null;
-  }
-
   get gossipAddress(): string {
     return `127.0.0.1:${this.ports.serf_lan}`;
   }
 
-  log(): string {
-    return readFileSync(`${this.dataDir}.log`, "utf8");
-  }
-
   start(): void {
-    const [file, ...words] = commandOf(this.program);
-    const log = openSync(`${this.dataDir}.log`, "a");
-    this.#child = spawn(file, [...words, "agent", ...this.#flags], {
-      env: childEnvironment(),
-      stdio: ["ignore", log, log],
-    }).once("exit", () => (this.#child = null));
-    closeSync(log);
+    this.spawn([...commandOf(this.program), "agent", ...this.#flags]);
   }
 
   /** Waits until the agent finds itself in the catalog. */
   async ready(): Promise<this> {
     const isListed = () => {
       // A client agent of Consul 1.7.3 sometimes crashes while it starts, in a race between its own goroutines.
-      if (!this.isRunning && this.log().slice(-1000).includes("monitorACLMode")) this.start();
-      if (!this.isRunning) throw new Error(`${this.program} ${this.name} has ended:\n${this.log()}`);
+      if (!this.isRunning && this.log.slice(-1000).includes("monitorACLMode")) this.start();
+      if (!this.isRunning) throw new Error(`${this.program} ${this.name} has ended:\n${this.log}`);
       return this.ask("GET", `/v1/catalog/node/${this.name}`).catch(() => null);
     };
     await eventually(`${this.program} ${this.name} is in the catalog`, isListed);
@@ -79,9 +65,7 @@ export class LabAgent {
   }
 
   async kill(): Promise<void> {
-    if (this.#child === null) return;
-    this.#child.kill("SIGKILL");
-    await once(this.#child, "exit");
+    await this.end();
   }
 
   readonly ask: Ask = async (method, path, body, token = ROOT_TOKEN) => {
@@ -111,11 +95,6 @@ export class Lab {
   readonly #dir = temporaryDir();
   readonly #agents: LabAgent[] = [];
   readonly #taken = new Set<number>();
-
-  constructor() {
-    process.once("exit", () => void this.stop());
-    for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
-  }
 
   path(name: string): string {
     return join(this.#dir.path, name);

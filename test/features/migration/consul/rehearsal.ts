@@ -251,12 +251,12 @@ export class Rehearsal {
     const leader = await leaderOf(this.#new);
     await this.#stage(`${step}, with ${victim.name} killed`, step === "back" ? "consul" : "proconsul", async () => {
       let outcome = "";
-      const logged = leader.log().length;
+      const logged = leader.log.length;
       const attempt = leader.ask("PUT", `/v1/operator/migration/${step}`).then(
         () => (outcome = "succeeded"),
         (error: Error) => (outcome = `failed (${error.message})`),
       );
-      const isHolding = () => /phase=(?:switching|returning)/.test(leader.log().slice(logged));
+      const isHolding = () => /phase=(?:switching|returning)/.test(leader.log.slice(logged));
       await eventually("writes are held", () => outcome !== "" || isHolding());
       await sleep(this.#random.float() * this.#heldMs[step] * 0.7);
       const when = outcome === "" ? "during" : "after";

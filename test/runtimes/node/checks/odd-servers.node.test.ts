@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import { ODD_CHECKS } from "../../../support/odd-checks.ts";
 import { OddServers } from "../../../support/odd-servers.ts";
 import { oddDefinitions, verdictsOf } from "../../../support/odd-verdicts.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { RUNTIMES, startAgentProcess, toolCommand } from "../../../support/process.ts";
 
 const servers = new OddServers();
 let definitions: Map<string, object>;

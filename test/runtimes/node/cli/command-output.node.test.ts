@@ -4,12 +4,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
-import {
-  childEnvironment,
-  RUNTIMES,
-  startAgentProcess,
-  toolCommand,
-} from "../../../system/conformance/agent-process.ts";
+import { childEnvironment, RUNTIMES, startAgentProcess, toolCommand } from "../../../support/process.ts";
 
 const KEYS = 30;
 const skip = process.platform !== "linux" && "it needs Linux's /dev/full";

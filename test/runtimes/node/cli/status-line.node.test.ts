@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { test } from "node:test";
 import { eventually } from "../../../support/eventually.ts";
-import { childEnvironment, RUNTIMES, toolCommand } from "../../../system/conformance/agent-process.ts";
 import { forShell } from "../../../../src/util/shell-word.ts";
+import { childEnvironment, RUNTIMES, toolCommand } from "../../../support/process.ts";
 
 const skip = spawnSync("script", ["--version"]).status !== 0 && "script from util-linux is missing";
 

@@ -8,7 +8,7 @@ import { imageDataDir } from "../../../../runtimes/node/config/image-data-dir.ts
 import { imageWarnings, withLocalConfig } from "../../../../runtimes/node/config/image-variables.ts";
 import { type AgentFlags, parseAgentFlags } from "../../../../src/config/agent-flags.ts";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
-import { startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { startAgentProcess, toolCommand } from "../../../support/process.ts";
 
 const flagsOf = (...words: string[]) => parseAgentFlags(words) as AgentFlags;
 

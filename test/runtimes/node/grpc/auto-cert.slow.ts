@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { connect } from "node:tls";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
 import { freePorts } from "../../../support/ports.ts";
-import { childEnvironment, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { childEnvironment, toolCommand } from "../../../support/process.ts";
 
 test("the TLS port presents the issued certificate only with use_auto_cert", async (t) => {
   const dir = temporaryDir();

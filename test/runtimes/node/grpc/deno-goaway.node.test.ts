@@ -29,7 +29,7 @@ async function start(t: TestContext) {
     config: { tls: { https: files } },
     args: [`-https-port=${https}`, `-grpc-port=${grpc}`],
   });
-  t.after(() => agent.stop());
+  t.after(() => agent.terminate());
   const dial = {
     HTTPS: () => connectTls({ host: "127.0.0.1", port: https!, ca: authority.pem, ALPNProtocols: ["h2"] }),
     gRPC: () => connect(grpc!, "127.0.0.1"),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { RUNTIMES, startAgentProcess, toolCommand } from "../../../support/process.ts";
 
 const REFUSING = `
 const [fs, os] = [require("node:fs"), require("node:os")];

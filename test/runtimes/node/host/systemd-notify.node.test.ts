@@ -8,9 +8,15 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { eventually, temporaryDir } from "../../../support/process.ts";
+import {
+  childEnvironment,
+  eventually,
+  runtimeCommand,
+  RUNTIMES,
+  temporaryDir,
+  toolCommand,
+} from "../../../support/process.ts";
 import { freePorts } from "../../../support/ports.ts";
-import { childEnvironment, RUNTIMES, runtimeCommand, toolCommand } from "../../../system/conformance/agent-process.ts";
 
 const manager = fileURLToPath(new URL("service-manager.py", import.meta.url));
 const skip = spawnSync("python3", ["--version"]).status !== 0 && "not on this machine: python3";

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { http2Server } from "../../../../runtimes/node/tls/http2.ts";
 import { textReply } from "../../../../src/http/reply.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { RUNTIMES, startAgentProcess, toolCommand } from "../../../support/process.ts";
 
 const LARGE = `X-Large: ${"x".repeat(1_000_000)}\r\n`;
 const CHUNKED = "Transfer-Encoding: chunked\r\n\r\n";

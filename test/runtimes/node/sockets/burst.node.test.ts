@@ -4,8 +4,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { eventually, HUNG_MS } from "../../../support/eventually.ts";
+import { RUNTIMES, startAgentProcess, toolCommand } from "../../../support/process.ts";
 import { exchange, requestBytes } from "../../../support/raw-http.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
 
 /** Repeats 300 calls at once until some are refused, prints the statuses, and idles. */
 const PROGRAM = `

@@ -1,9 +1,8 @@
 // An agent with a low file descriptor limit and too many clients.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../../../support/process.ts";
+import { eventually, RUNTIMES, startAgentProcess, toolCommand } from "../../../support/process.ts";
 import { RawConnection } from "../../../support/raw-http.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
 
 const LIMIT = 100;
 const config = { http_config: { read_header_timeout: "10m", idle_timeout: "1h" } };

@@ -31,7 +31,7 @@ for (const runtime of RUNTIMES) {
     await eventually("it has taken three snapshots", async () => {
       await agent.send("PUT", "/v1/kv/a", crypto.randomUUID());
       return agent.log().split("snapshot complete").length > 3;
-    }).finally(() => agent.stop());
+    }).finally(() => agent.terminate());
     for (const name of THEIRS) assert.equal(readFileSync(join(dataDir, name), "utf8"), "mine");
     for (const name of LEFTOVERS) assert.ok(!existsSync(join(dataDir, name)), name);
   });

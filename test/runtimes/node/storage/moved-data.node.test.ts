@@ -9,7 +9,7 @@ import * as agents from "../../../support/process.ts";
 function site(t: TestContext, runtime: agents.RuntimeName) {
   const { path: top, remove } = agents.temporaryDir();
   const started: agents.AgentProcess[] = [];
-  t.after(() => Promise.all(started.map((agent) => agent.kill9())).then(remove));
+  t.after(() => Promise.all(started.map((agent) => agent.kill())).then(remove));
   const start = async (dir: string): Promise<agents.AgentProcess> => {
     const [first] = started;
     const agent = await agents.startAgent({ runtime, dataDir: join(top, dir), ...(first && { ports: first.ports }) });
@@ -36,7 +36,7 @@ async function stopsAfter(agent: agents.AgentProcess, reason: string, change: ()
     () => `it stops with the reason:\n${agent.log()}`,
     () => hasEnded(agent) && agent.log().includes(`was ${reason} while this server was running`),
   );
-  assert.equal(await agent.stop(), 1);
+  assert.equal(await agent.terminate(), 1);
   assert.doesNotMatch(agent.log(), /^\s+at |Cannot release/m);
 }
 
@@ -63,7 +63,7 @@ for (const runtime of agents.RUNTIMES) {
     for (let n = 0; n < 36; n++)
       assert.equal((await first.send("PUT", "/v1/kv/a", `${n}`.padEnd(500_000))).text, "true");
     await agents.eventually("it warns", () => first.log().includes("the Raft log is no longer in"));
-    await first.stop();
+    await first.terminate();
     const second = await start("new/data");
     assert.equal((await second.send("GET", "/v1/kv/a?raw")).text.trim(), "35");
   });

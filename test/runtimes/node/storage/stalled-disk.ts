@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { TestContext } from "node:test";
 import { eventually, WAIT_MS_MAX } from "../../../support/eventually.ts";
-import { type RuntimeName, startAgentProcess, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { type RuntimeName, startAgentProcess, toolCommand } from "../../../support/process.ts";
 
 const VALUE = "x".repeat(100_000);
 

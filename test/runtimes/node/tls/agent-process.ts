@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually } from "../../../support/process.ts";
+import { eventually, type RuntimeName } from "../../../support/process.ts";
 import { LOOPBACK, ServerProcess } from "../../../system/clusters/group.ts";
 import { freePorts } from "../../../support/ports.ts";
-import { type RuntimeName } from "../../../system/conformance/agent-process.ts";
 
 const PORTS = ["http", "server", "serf_lan", "serf_wan", "https", "dns_tls", "gateway"] as const;
 type Ports = Record<(typeof PORTS)[number], number>;

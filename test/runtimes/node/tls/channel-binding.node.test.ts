@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { runtimeCommand, RUNTIMES } from "../../../system/conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES } from "../../../support/process.ts";
 import { fixture } from "./support.ts";
 
 const { server } = await fixture();

@@ -12,7 +12,7 @@ import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { promisify } from "node:util";
 import { HUNG_MS } from "../../../support/eventually.ts";
-import { childEnvironment, runtimeCommand, RUNTIMES } from "../../../system/conformance/agent-process.ts";
+import { childEnvironment, runtimeCommand, RUNTIMES } from "../../../support/process.ts";
 import { fixture } from "./support.ts";
 
 const { dir, ours, other, portOf } = await fixture();

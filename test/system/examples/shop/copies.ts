@@ -1,6 +1,6 @@
 // The shop's processes. Each reaches the datacenter through a link of its own.
 import { freePorts } from "../../../support/ports.ts";
-import { runtimeCommand } from "../../conformance/agent-process.ts";
+import { runtimeCommand } from "../../../support/process.ts";
 import type { Datacenter } from "./datacenters.ts";
 import { type Cut, Link } from "./link.ts";
 import { accepts, Program } from "./program.ts";

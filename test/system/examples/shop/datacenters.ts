@@ -3,6 +3,7 @@ import { cp } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { freePorts } from "../../../support/ports.ts";
 import { type AgentProcess, startAgent } from "../../../support/process.ts";
+import { agentPorts } from "../../../support/subprocess.ts";
 import { type BuiltPackage, succeed } from "../../package/built-package.ts";
 import type { Program } from "./program.ts";
 import { buildWorker } from "./workerd.ts";
@@ -50,20 +51,20 @@ export async function onWorkers(built: BuiltPackage): Promise<Datacenter> {
 }
 
 export async function onMachine(built: BuiltPackage): Promise<Datacenter> {
-  const [http, dns, server, serfLan, serfWan] = (await freePorts(5)) as [number, number, number, number, number];
+  const ports = await agentPorts();
   const options = {
     tool: commandOf(built),
     dataDir: join(built.dir, "../data"),
-    ports: { http, dns, server, serfLan, serfWan },
+    ports,
     config: { connect: { enabled: true } },
   };
   const runs: AgentProcess[] = [];
   return {
-    port: http,
+    port: ports.http,
     token: "",
     start: async () => void runs.push(await startAgent(options)),
-    stop: async () => runs.at(-1)?.stop(),
-    kill: async () => runs.at(-1)?.kill9(),
+    stop: async () => runs.at(-1)?.terminate(),
+    kill: async () => runs.at(-1)?.kill(),
     log: () => runs.map((run) => run.log()).join(""),
   };
 }

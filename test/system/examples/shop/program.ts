@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { connect } from "node:net";
 import { eventually } from "../../../support/eventually.ts";
-import { childEnvironment } from "../../conformance/agent-process.ts";
+import { childEnvironment } from "../../../support/process.ts";
 
 const running = new Set<ChildProcess>();
 process.on("exit", () => {
