@@ -13,6 +13,12 @@ type Times = [sinceMs: number, troubleMs?: number | null];
 /** The index tells a time from one that a restore or an earlier version has outdated. */
 type Row = [modifyIndex: number, ...Times];
 
+/**
+ * The earlier checks that were found for one write. A write can add 16,000 failing checks to one node, and a search for
+ * each of them would read all the others again.
+ */
+type Searches = Map<string, HealthCheck | undefined>;
+
 const rowKeyOf = ({ Node, CheckID }: HealthCheck): string => keyOf(Node, CheckID);
 
 /** The status times of one store. */
@@ -48,6 +54,7 @@ export class StatusTimes {
 
   note(changes: readonly Change[], atMs: number): void {
     const storage = this.#storage;
+    let searches: Searches | undefined;
     for (const change of changes) {
       if (change.table !== "checks") continue;
       const { before, after } = change;
@@ -58,7 +65,7 @@ export class StatusTimes {
         if (before !== null && before.Status !== "passing") storage?.tables.table(TABLE).delete(rowKeyOf(before));
         continue;
       }
-      const times = before?.Status === after.Status ? old : this.#firstTimes(after, atMs);
+      const times = before?.Status === after.Status ? old : this.#firstTimes(after, atMs, (searches ??= new Map()));
       if (times === undefined) continue;
       this.#times.set(after, times);
       storage?.tables.table(TABLE).set(rowKeyOf(after), storage.encode([after.ModifyIndex, ...times] satisfies Row), 0);
@@ -66,12 +73,18 @@ export class StatusTimes {
   }
 
   /** A check that begins to fail joins the trouble of its instance, or else of its node. Maintenance is no trouble. */
-  #firstTimes(check: HealthCheck, atMs: number): Times {
-    const { Node, CheckID, ServiceID, Status, ModifyIndex } = check;
-    if (isMaintenanceId(CheckID)) return [atMs];
+  #firstTimes(check: HealthCheck, atMs: number, searches: Searches): Times {
+    if (isMaintenanceId(check.CheckID)) return [atMs];
+    const earlier = this.#earlier(check, check.ServiceID, searches) ?? this.#earlier(check, "", searches);
+    return earlier === undefined ? [atMs] : [atMs, this.troubleMs(earlier) ?? null];
+  }
+
+  /** A check of that instance, or of the node if `serviceId` is "", that had this status before `check` got it. */
+  #earlier({ Node, Status, ModifyIndex }: HealthCheck, serviceId: string, searches: Searches): HealthCheck | undefined {
     const isEarlier = (other: HealthCheck): boolean =>
       other.Status === Status && other.ModifyIndex < ModifyIndex && !isMaintenanceId(other.CheckID);
-    const earlier = this.#checksOf(Node, ServiceID).find(isEarlier) ?? this.#checksOf(Node, "").find(isEarlier);
-    return earlier === undefined ? [atMs] : [atMs, this.troubleMs(earlier) ?? null];
+    const key = JSON.stringify([Node, serviceId, Status, ModifyIndex]);
+    if (!searches.has(key)) searches.set(key, this.#checksOf(Node, serviceId).find(isEarlier));
+    return searches.get(key);
   }
 }
