@@ -24,7 +24,7 @@ export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, Mig
 
 const onDemand: Feature = { rest: lazy(async () => (await import("./on-demand-api.ts")).apis) };
 
-/** A later feature wraps a route around an earlier one. */
+/** Features attach in this order, and each may import those before it. A later one's `wrap` is the outer one. */
 export const features: readonly Feature<AgentOptions>[] = [
   login,
   ca,

@@ -21,7 +21,11 @@ import { Signer, signers } from "./keys/signer.ts";
 import { newServer } from "./secrets/new-server.ts";
 import { InvitedWorkers } from "../invited-worker/invited-workers.ts";
 
-/** @throws OperationalError if the CA's file is missing or damaged. */
+/**
+ * Makes the server sign certificates, answer machines that join, and look after tokens and invited Workers.
+ * @returns the part that renews the server's own certificate.
+ * @throws OperationalError if the CA's file is missing or damaged.
+ */
 export async function attachServer(agent: Agent): Promise<Part> {
   const { config, platform, server } = agent;
   const authority = await AgentAuthority.open(await readOwn(platform.blobs, FILES.authority), platform);

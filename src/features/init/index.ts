@@ -8,7 +8,7 @@ import { yieldingLead } from "./yield-lead.ts";
 const loadServer = lazy(() => import("./attach-server.ts"));
 const loadClient = lazy(() => import("./keys/client-certificate.ts"));
 
-/** The feature. */
+/** The feature. Every agent notes its own address. The rest needs the setting `tls.managed`, which `init` writes. */
 export const init: Feature = {
   async attach(agent) {
     const { tls, server, secretDigest } = agent.config;
