@@ -89,7 +89,7 @@ const RUNTIMES = ["node", "bun", "deno"];
 const LINES_MAX = 500;
 /** Exports without a doc comment, by folder: these figures only go down. */
 const UNDOCUMENTED_MAX: Record<string, number> = {
-  "runtimes/node": 11,
+  "runtimes/node": 10,
   runtimes: 1,
   "src/check": 10,
   "src/cli": 41,

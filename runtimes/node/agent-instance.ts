@@ -53,7 +53,7 @@ import { openLogStore } from "./storage/log-store.ts";
 import { ignoreDataDir } from "./storage/git-ignore.ts";
 import { withNodeId } from "./storage/node-id.ts";
 import { setAsideIfAsked } from "./storage/set-aside.ts";
-import { textFiles, type TextFiles } from "./storage/text-files.ts";
+import { textFiles, type TextFiles } from "../../src/host/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { upgradeCheck } from "./upgrade-check.ts";
 

@@ -1,7 +1,7 @@
 // Every command reads text as editors save it, and names the cause of a mistake.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { textFiles } from "../../runtimes/node/storage/text-files.ts";
+import { textFiles } from "../../src/host/text-files.ts";
 import { asciiFileText } from "../../src/config/file-text.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import { type Ran, run } from "./fake-io.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { banner } from "../../../runtimes/node/banner.ts";
-import { readConfig } from "../../../runtimes/node/config/files.ts";
-import { parseAgentFlags } from "../../../src/config/agent-flags.ts";
+import { banner } from "../../src/cli/banner.ts";
+import { readConfig } from "../../runtimes/node/config/files.ts";
+import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 
 function row(name, ...args) {
   const { config } = readConfig(parseAgentFlags(["-bind=127.0.0.1", ...args]));

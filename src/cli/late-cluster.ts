@@ -1,12 +1,12 @@
 // A `-dev` server that finds nobody at the addresses of `retry_join` bootstraps its own group, and two groups never
 // merge. So if an agent appears there later, and nobody has given this one any data, the command starts it afresh.
-import type { Agent } from "../../src/agent/agent.ts";
-import { looksForGroup } from "../../src/agent/serving/dev-bootstrap.ts";
-import type { AgentConfig } from "../../src/config/agent-config.ts";
-import { canonicalTarget } from "../../src/http/canonical-path.ts";
-import type { HttpRequest } from "../../src/http/request.ts";
-import { PING_PATH } from "../../src/rpc/servers/ping.ts";
-import { OperationalError } from "../../src/types/error.ts";
+import type { Agent } from "../agent/agent.ts";
+import { looksForGroup } from "../agent/serving/dev-bootstrap.ts";
+import type { AgentConfig } from "../config/agent-config.ts";
+import { canonicalTarget } from "../http/canonical-path.ts";
+import type { HttpRequest } from "../http/request.ts";
+import { PING_PATH } from "../rpc/servers/ping.ts";
+import { OperationalError } from "../types/error.ts";
 
 const PAUSE_MS = 1000;
 const PING_MS = 2000;

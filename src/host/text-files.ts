@@ -1,9 +1,11 @@
-// Files that an operator writes with an editor, such as `raft/peers.json`. The core gets them as UTF-8.
-import { fileText } from "../../../src/config/file-text.ts";
-import type { Blobs } from "../../../src/platform.ts";
-import { OperationalError } from "../../../src/types/error.ts";
-import { utf8 } from "../../../src/util/bytes.ts";
+// Files that an operator writes with an editor, such as `raft/peers.json`. An editor may save UTF-16 or add a byte
+// order mark, so they are converted to plain UTF-8 before the server reads them.
+import { fileText } from "../config/file-text.ts";
+import type { Blobs } from "../platform.ts";
+import { OperationalError } from "../types/error.ts";
+import { utf8 } from "../util/bytes.ts";
 
+/** The folder in which those files are. */
 export type TextFiles = Pick<Blobs, "read" | "write" | "delete">;
 
 /** Wraps the files next to the Raft log. A read throws OperationalError if the file cannot be decoded. */

@@ -1,8 +1,8 @@
 // The summary that an agent prints when it starts.
-import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.ts";
-import { tlsSettingInUse } from "../../src/config/tls-config.ts";
-import { joinHostPort } from "../../src/util/ip-address.ts";
-import { BUILD, CONSUL_VERSION, formatVersionsText } from "../../src/version.ts";
+import type { AgentConfig, ListenAddress } from "../config/agent-config.ts";
+import { tlsSettingInUse } from "../config/tls-config.ts";
+import { joinHostPort } from "../util/ip-address.ts";
+import { BUILD, CONSUL_VERSION, formatVersionsText } from "../version.ts";
 
 /** Formats the summary in Consul's layout. */
 export function banner(config: AgentConfig, runtime: string): string {
