@@ -141,7 +141,9 @@ function recordArguments({ agent }: FilledDatacenter): Map<string, unknown> {
     const run = route[verb].bind(route) as (request: AnyRequest) => unknown;
     Object.assign(route, {
       [verb](request: AnyRequest) {
-        if (!Object.hasOwn(ARGS, request.endpoint.name)) seen.set(request.endpoint.name, request.args);
+        // A watch that waits asks only for later changes, so its arguments would show nothing even to the root token.
+        const isWaiting = (request.read?.index ?? 0) > 0;
+        if (!isWaiting && !Object.hasOwn(ARGS, request.endpoint.name)) seen.set(request.endpoint.name, request.args);
         const key = { id: "a", request: "a", sequence: 0, startMs: agent.platform.wall() };
         seen.set(`${request.endpoint.name}.once`, { key, args: request.args });
         return run(request);

@@ -2,7 +2,7 @@
 // client knows of each watch. After a sleep, only the watches with news send a message.
 import { toResponse } from "../../../src/http/reply.ts";
 import { compactStreamOf } from "../../../src/http/watch/compact.ts";
-import type { CompactStream } from "../../../src/http/watch/compact-stream.ts";
+import type { Multiplexer } from "../../../src/http/watch/multiplexer.ts";
 import { PART_CHARS } from "../../../src/http/watch/feed.ts";
 import { LINES_HEADER, NEXT, PROBE, SETTLED, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
@@ -43,7 +43,7 @@ interface KeptStream extends SocketClient {
 
 /** Aborting it ends a socket's stream, even one that is still being opened. */
 const endings = new WeakMap<ObjectSocket, AbortController>();
-const streams = new WeakMap<ObjectSocket | SocketAdmission, CompactStream>();
+const streams = new WeakMap<ObjectSocket | SocketAdmission, Multiplexer>();
 
 /** Handles the sockets of compact streams. */
 export const compactWatchSockets: SocketPurpose = {
@@ -110,7 +110,7 @@ function shortTarget(params: URLSearchParams): string {
 }
 
 /** Whether a watch has yet to send its whole state. */
-const isInState = ({ marks }: CompactStream): boolean => marks.some(({ told }) => told === "new");
+const isInState = ({ marks }: Multiplexer): boolean => marks.some(({ told }) => told === "new");
 
 function probe(socket: ObjectSocket): void {
   try {

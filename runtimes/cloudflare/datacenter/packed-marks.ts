@@ -1,6 +1,6 @@
 // Packs the positions of a compact stream's watches into a text of bounded size, for its socket's attachment. The text
 // has the endings of the IDs, and then for each watch its index in base 36 and a letter for its ending and its `told`.
-import type { Mark } from "../../../src/http/watch/compact-stream.ts";
+import type { Mark } from "../../../src/http/watch/multiplexer.ts";
 
 const TOLD: readonly Mark["told"][] = ["new", "whole", "filtered", "failed"];
 const LETTERS = "ABCDEFGHIJKLMNOP";

@@ -40,6 +40,7 @@ export class JointWait {
   #isOn: boolean;
   #isClosed = false;
 
+  /** @param watches how many of the stream's watches can share a query */
   constructor(agent: HandlerAgent, datacenter: string, watches: number) {
     const mayUseGateway = agent.config.hubUrl !== "" || (datacenter !== "" && datacenter !== agent.datacenter);
     this.#agent = agent;

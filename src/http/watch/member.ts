@@ -1,5 +1,7 @@
-// One watch of a compact stream. It enters the API as a request of its own, so that `block_endpoints`, rate limits, the
-// audit log and features treat it like a single watch.
+// The watches of a stream that has several. Each enters the API as a request of its own, so that `block_endpoints`,
+// rate limits, the audit log and features treat it like a single watch. For example, `/v1/watch?of=kv/a&of=kv/b` makes
+// two requests, to /v1/watch/kv/a and /v1/watch/kv/b. Their route gives each its feed, instead of replying with a
+// stream.
 import { federationIdentify } from "../../endpoint/federation.ts";
 import type { Answer } from "../../rpc/answer.ts";
 import { callerGone, type CommandRequest, onAbort, type QueryRequest } from "../../rpc/request.ts";
@@ -10,27 +12,89 @@ import { statusOf } from "../error-replies.ts";
 import type { Context } from "../handler-context.ts";
 import { emptyReply, type Reply } from "../reply.ts";
 import type { HttpRequest } from "../request.ts";
-import type { CompactWatch, WatchRefusal } from "./compact-stream.ts";
+import { tokenOf } from "../request-token.ts";
 import { changeFeed, type WatchFeed, type FeedMessage, type WatchedData, parsePlace } from "./feed.ts";
-import type { JointWait } from "./joint-wait.ts";
-import { type CapacityGate, withRoom } from "./room.ts";
+import { JointWait } from "./joint-wait.ts";
+import { Multiplexer, type StreamFormat, type StreamMember, type WatchRefusal } from "./multiplexer.ts";
+import { answerRoom, type CapacityGate, countWatches, withRoom } from "./room.ts";
+
+/** The parameters of a stream that its watches do not inherit. They get the token in a header. */
+const OF_STREAM: ReadonlySet<string> = new Set(["of", "since", "compact", "once", "gzip", "token"]);
+
+/** The parameters of a stream that apply to each of its watches, as a query string. */
+export const outerParams = ({ query }: Context): string =>
+  query.pairs
+    .filter(([name]) => !OF_STREAM.has(name))
+    .map((pair) => pair.map(encodeURIComponent).join("="))
+    .join("&");
+
+/** The error for a parameter of a watch or a stream. */
+export const invalidParam = (why: string): OperationalError =>
+  new OperationalError("invalid-request", `Invalid query parameter: ${why}`);
+
+/** What a request for a stream asks for. */
+export interface StreamPlan {
+  readonly format: StreamFormat;
+  /** The values of `of`. */
+  readonly names: readonly string[];
+  /** The position at which each watch resumes, or "". */
+  readonly ids: readonly string[];
+  /** All watches have the same datacenter and consistency mode, so their keys can wait in one query. */
+  readonly readsAlike: boolean;
+  /** The canonical target of the watch with this name. @throws OperationalError to fail that watch alone. */
+  targetOf(name: string): string;
+}
+
+/**
+ * Makes the stream that a request asks for. Its watches count against the limits until it is closed, which happens by
+ * itself when the client leaves.
+ * @throws OperationalError `rate-limited` if there are too many watches.
+ */
+export function openStream(c: Context, { format, names, ids, readsAlike, targetOf }: StreamPlan): Multiplexer {
+  const { agent, query, request } = c;
+  const token = tokenOf(request, query) || null;
+  // Some runtimes forget a request's address and headers once it has its reply, so they are copied now.
+  const shared: Membership = {
+    api: c.api,
+    remoteAddress: request.remoteAddress,
+    headers: new Map([
+      ["x-consul-token", token],
+      ["user-agent", request.header("user-agent")],
+      ["host", request.header("host")],
+    ]),
+    route: agent.route,
+    joint: new JointWait(agent, c.datacenter, readsAlike ? names.length : 0),
+    room: answerRoom(agent),
+    identifying: new Map(),
+    targetOf,
+  };
+  const members = names.map((name) => new MemberRequest(name, shared));
+  const targets = members.map(({ target }) => target);
+  const uncount = countWatches(agent, shared.remoteAddress, token, targets);
+  let forget: (() => void) | undefined = undefined;
+  const stream = new Multiplexer(agent.timers, format, members, ids, () => {
+    forget?.();
+    uncount();
+    shared.joint.close();
+  });
+  forget = request.onGone(() => stream.close());
+  return stream;
+}
 
 /** What the watches of one stream share. */
-export interface Membership {
+export interface Membership extends Pick<StreamPlan, "targetOf"> {
   readonly api: Context["api"];
   readonly remoteAddress: string;
   readonly headers: ReadonlyMap<string, string | null>;
   readonly route: Context["target"];
   readonly joint: JointWait;
   readonly room: CapacityGate;
-  /** The command that gives a new store its ID, which all watches ask for at once. */
-  identifying?: Promise<unknown>;
-  /** The canonical target of the watch with this name. @throws OperationalError */
-  targetOf(name: string): string;
+  /** On a new store, all watches ask at once for the command that gives it an ID. They share one, by datacenter. */
+  readonly identifying: Map<string, Promise<unknown>>;
 }
 
 /** A watch, and the request that starts it. */
-export class MemberRequest implements CompactWatch, HttpRequest {
+export class MemberRequest implements StreamMember, HttpRequest {
   readonly method: string = "GET";
   readonly name: string;
   readonly target: string = "";
@@ -74,9 +138,10 @@ export class MemberRequest implements CompactWatch, HttpRequest {
     const first = this.#first;
     this.#first = undefined;
     if (first) return first;
-    const at = headers.indexOf(ERROR_HEADER);
-    const code = at < 0 ? undefined : headers[at + 1];
-    return { status, code, reason: body instanceof Uint8Array ? text(body) : typeof body === "string" ? body : "" };
+    const header = (name: string): string | undefined =>
+      headers.includes(name) ? headers[headers.indexOf(name) + 1] : undefined;
+    const reason = body instanceof Uint8Array ? text(body) : typeof body === "string" ? body : "";
+    return { status, reason, code: header(ERROR_HEADER), retryAfter: header("Retry-After") };
   }
 
   /** The watch's route calls this instead of replying with a stream. @throws OperationalError */
@@ -88,7 +153,7 @@ export class MemberRequest implements CompactWatch, HttpRequest {
     return emptyReply();
   }
 
-  /** Runs a query of this watch. By now, the reader has taken all that came of the one before. */
+  /** Runs a query of this watch. The reader has taken the messages of its last answer, so that one's room is free. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { route, joint, room } = this.#shared;
     room.leave(this);
@@ -108,10 +173,11 @@ export class MemberRequest implements CompactWatch, HttpRequest {
   }
 
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
-    const shared = this.#shared;
-    if (request.endpoint.name !== federationIdentify.name) return shared.route.command(request);
-    shared.identifying ??= Promise.resolve(shared.route.command(request)).finally(() => delete shared.identifying);
-    return shared.identifying as Promise<R>;
+    const { route, identifying } = this.#shared;
+    if (request.endpoint.name !== federationIdentify.name) return route.command(request);
+    return identifying.getOrInsertComputed(request.datacenter, (datacenter) =>
+      Promise.resolve(route.command(request)).finally(() => identifying.delete(datacenter)),
+    ) as Promise<R>;
   }
 
   next(): Promise<FeedMessage | WatchRefusal> {

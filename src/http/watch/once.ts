@@ -7,7 +7,7 @@ import { type Reply, textReply } from "../reply.ts";
 const CHARS_MAX = 16 * 1024 * 1024;
 const HEAD = /^"Of":("(?:[^"\\]|\\.)*"),([^[]*)/;
 
-/** Collects the messages of a merged feed until each of its watches has caught up or failed. */
+/** Collects the messages of a stream until each of its watches has caught up or failed. */
 export async function caughtUp(feed: WatchFeed, watches: number): Promise<Reply> {
   const done = new Set<string>();
   let text = "";

@@ -1,4 +1,5 @@
-// Bounds the memory of compact streams: how many watches an agent holds, and how much one stream holds for its reader.
+// Bounds the memory of streams with several watches: how many watches an agent holds, and how much one stream holds for
+// its reader.
 import { ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
 import { type Answer, asReplaced } from "../../rpc/answer.ts";
 import { answerWeight, BYTES_AN_ANSWER, copyBytes } from "../../rpc/reads/answer-weight.ts";

@@ -1,5 +1,7 @@
-// The messages of a compact stream (docs/watching.md). Unlike in `merged-feed.ts`, neither their size nor, while
-// nothing changes, their number grows with the number of watches.
+// Runs several watches for one reader, and hands out their messages in the order in which they arrive. A watch is asked
+// for its next message only when the reader has taken its last one, so at most one message of each waits here.
+//
+// /v1/watch has two public formats (docs/watching.md). Each is a `StreamFormat`: see merged.ts and compact.ts.
 import type { Timer, Timers } from "../../host/timers.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { type WatchFeed, type FeedMessage, message } from "./feed.ts";
@@ -11,14 +13,14 @@ const STARTS_MAX = 32;
 const START_WAIT_MS = 250;
 /** A watch that has had no answer for this long hangs. */
 const OVERDUE_MS = PROGRESS_MS + 5000;
-/** These fields come before any text that a user has chosen. */
+/** Finds two fields at the start of a message. It stops before the rows, where a user's text could imitate them. */
 const HEAD = /^"Index":\d+(?:,"LastContact":(\d+))?(?:,"Filtered":(true|false))?/;
 
 /** What the reader knows of one watch. */
 export interface Mark {
   /** The position to resume from, or "". */
   id: string;
-  /** `new` lasts until its first message. `filtered` means that ACLs leave out rows. */
+  /** `new` until it has had a message other than `compacted`. Then `filtered` if ACLs leave out rows, or `whole`. */
   told: "new" | "whole" | "filtered" | "failed";
 }
 
@@ -30,10 +32,26 @@ export interface WatchRefusal {
   readonly code?: string | undefined;
   /** The request is at fault, although Consul's status for that is 500. */
   readonly isOwnFault?: boolean;
+  /** The `Retry-After` header of the reply that refused its start. */
+  readonly retryAfter?: string | undefined;
 }
 
-/** One watch of a compact stream. */
-export interface CompactWatch {
+/** What differs between the formats of a stream. */
+export interface StreamFormat {
+  /** The stream sends one `progress` for all watches, and drops those of each watch that tell nothing new. */
+  readonly sharesProgress: boolean;
+  /** True if this refusal ends the whole stream with `end`. Otherwise the watch sends `failed`, and the rest go on. */
+  endsStream(refusal: WatchRefusal, watch: Readonly<Mark>): boolean;
+  /**
+   * Turns the message of one watch into a message of the stream.
+   * @param of the JSON field that names the watch, such as `"Of":"kv/a"`
+   * @param marks of all watches, with this message counted
+   */
+  encode(own: FeedMessage, of: string, marks: readonly Readonly<Mark>[]): FeedMessage;
+}
+
+/** One watch of a stream. */
+export interface StreamMember {
   readonly name: string;
   /** Starts the watch, and returns its first message. */
   start(since: string): Promise<FeedMessage | WatchRefusal>;
@@ -43,21 +61,18 @@ export interface CompactWatch {
 }
 
 interface Running extends Mark {
-  readonly member: CompactWatch;
+  readonly member: StreamMember;
   isStarting: boolean;
   answeredMs: number;
   lastContactMs: number;
 }
 
-/** True if asking again would not help. */
-const isLasting = ({ status, isOwnFault = false }: WatchRefusal): boolean =>
-  isOwnFault || (status < 500 && status !== 429) || status === 501;
-
 /** Runs the watches of one stream. It starts them when it is first read. */
-export class CompactStream {
+export class Multiplexer {
   /** Called when all watches have started. `marks` may have moved on by then, without any message. */
   onSettled: (() => void) | undefined;
   readonly #timers: Timers;
+  readonly #format: StreamFormat;
   readonly #watches: Running[];
   readonly #closed: () => void;
   readonly #unsent: { watch: Running; own: FeedMessage | WatchRefusal }[] = [];
@@ -71,8 +86,19 @@ export class CompactStream {
   #bug: { error: unknown } | null = null;
   #isClosed = false;
 
-  constructor(timers: Timers, members: readonly CompactWatch[], ids: readonly string[], closed: () => void) {
+  /**
+   * @param ids the position at which each member resumes, or "" for one that starts with its state
+   * @param closed called once, when the stream ends for any reason
+   */
+  constructor(
+    timers: Timers,
+    format: StreamFormat,
+    members: readonly StreamMember[],
+    ids: readonly string[],
+    closed: () => void,
+  ) {
     this.#timers = timers;
+    this.#format = format;
     this.#closed = closed;
     this.#watches = members.map((member, at) => ({
       member,
@@ -84,7 +110,10 @@ export class CompactStream {
     }));
   }
 
-  /** What a reader knows who has every message that was taken. Set it, before any read, to go on for that reader. */
+  /**
+   * What the reader knows after all the messages taken so far. A Worker stores this before it sleeps, and sets it on a
+   * new stream, before the first read, so that the reader is not told the same things again.
+   */
   get marks(): readonly Readonly<Mark>[] {
     return this.#watches;
   }
@@ -97,11 +126,18 @@ export class CompactStream {
     return this.#isClosed;
   }
 
+  /** The refusal with which the next `take` will end the stream, if it will. */
+  get ending(): WatchRefusal | undefined {
+    const next = this.#unsent[0];
+    if (next === undefined || "event" in next.own) return undefined;
+    return this.#format.endsStream(next.own, next.watch) ? next.own : undefined;
+  }
+
   /** Waits until `take` has a message. Returns false if the stream has ended. */
   async ready(): Promise<boolean> {
     if (this.#unstarted === null && !this.#isClosed) {
       this.#unstarted = this.#live();
-      this.#newRound();
+      if (this.#format.sharesProgress) this.#newRound();
       this.#startSome();
     }
     while (!this.#isClosed && this.#unsent.length === 0 && !this.#isConfirmed() && !this.#hasFailed())
@@ -110,7 +146,7 @@ export class CompactStream {
     return !this.#isClosed;
   }
 
-  /** The next message, if there is one. Its watch goes on only now. */
+  /** Returns the next message, if there is one, and lets its watch go on. */
   take(): FeedMessage | undefined {
     if (this.#isClosed) return undefined;
     if (this.#hasFailed()) return this.#end("every watch of this stream has failed");
@@ -120,18 +156,7 @@ export class CompactStream {
     if (this.#startTimer?.pending === false) this.#startAfter(0);
     const { watch, own } = next;
     const of = `"Of":${stringifyJson(watch.member.name, false)}`;
-    if ("event" in own) {
-      this.#goOn(watch, own);
-      return message(own.event, own.id, `${of},${own.body}`);
-    }
-    if (watch.told !== "new" && !isLasting(own)) return this.#end(own.reason);
-    watch.told = "failed";
-    watch.id = "";
-    watch.member.stop();
-    this.#unheard.delete(watch);
-    if (watch.isStarting) this.#started(watch);
-    const code = own.code ? `,"Code":"${own.code}"` : "";
-    return message("failed", "", `${of},"Status":${own.status},"Reason":${stringifyJson(own.reason, false)}${code}`);
+    return this.#format.encode("event" in own ? this.#goOn(watch, own) : this.#refused(watch, own), of, this.#watches);
   }
 
   /** The messages, one by one. */
@@ -197,9 +222,10 @@ export class CompactStream {
   #arrived(watch: Running, own: FeedMessage | WatchRefusal): void {
     if (this.#isClosed) return;
     watch.answeredMs = this.#timers.now;
-    if ("event" in own && own.event === "progress" && toldAfter(watch, own) === watch.told) this.#goOn(watch, own);
+    const isQuiet = "event" in own && own.event === "progress" && toldAfter(watch, own) === watch.told;
+    if (isQuiet && this.#format.sharesProgress) this.#goOn(watch, own);
     else {
-      // A watch that has failed must not be confirmed.
+      // The shared `progress` says that every watch is current, so it must wait until this refusal has been sent.
       if (!("event" in own)) this.#unheard.add(watch);
       this.#unsent.push({ watch, own });
     }
@@ -207,7 +233,7 @@ export class CompactStream {
   }
 
   /** Records a message that the reader has taken or does not need, and asks for the next. */
-  #goOn(watch: Running, own: FeedMessage): void {
+  #goOn(watch: Running, own: FeedMessage): FeedMessage {
     watch.id = own.id;
     if (own.event !== "compacted") {
       watch.told = toldAfter(watch, own);
@@ -216,8 +242,22 @@ export class CompactStream {
       else this.#unheard.delete(watch);
     }
     this.#await(watch, watch.member.next());
+    return own;
   }
 
+  /** Ends the watch or the whole stream, and returns the message that says so. */
+  #refused(watch: Running, own: WatchRefusal): FeedMessage {
+    if (this.#format.endsStream(own, watch)) return this.#end(own.reason);
+    watch.told = "failed";
+    watch.id = "";
+    watch.member.stop();
+    this.#unheard.delete(watch);
+    if (watch.isStarting) this.#started(watch);
+    const code = own.code ? `,"Code":"${own.code}"` : "";
+    return message("failed", "", `"Status":${own.status},"Reason":${stringifyJson(own.reason, false)}${code}`);
+  }
+
+  /** True if the shared `progress` is due: its time has come, and every watch has had a recent answer. */
   #isConfirmed(): boolean {
     if (this.#unheard.size > 0 || this.#progressTimer?.pending !== false) return false;
     const earliestMs = this.#timers.now - OVERDUE_MS;
