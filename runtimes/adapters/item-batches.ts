@@ -20,7 +20,8 @@ export interface ItemWrite {
 export async function writeMany(client: Client, writes: readonly ItemWrite[]): Promise<void> {
   for (const batch of batchesOf(writes)) {
     if (batch.length > 1 && (await tryTransaction(client, batch))) continue;
-    // Single writes pass a proxy that blocks transactions, and otherwise give the usual errors.
+    // A proxy may block transactions and still let single writes through. If the refusal had another cause, the single
+    // writes fail with the usual errors.
     const lastOfEach = new Map(batch.map((write) => [write.key, write]));
     await Promise.all([...lastOfEach.values()].map(({ key, value, ttlMs }) => client.kv.put(key, value, { ttlMs })));
   }

@@ -62,7 +62,10 @@ export default function unstorageDriver(options: DriverOptions): UnstorageDriver
   refuseIgnoredTtl(options, "ttl", "seconds");
   const byDefault = expiry(options.ttl ?? 0);
   const watches = new Set<AbortController>();
-  /** Ends the last watch that threw. It goes on until the next call, because unstorage does not make one. */
+  /**
+   * Ends the last watch whose first read was refused. Such a watch throws, but keeps running until `watch` is called
+   * again, because unstorage does not retry.
+   */
   let endRefused: (() => void) | undefined;
   let made: Client | undefined;
 

@@ -27,10 +27,15 @@ interface BunGlobal {
 }
 declare const Bun: BunGlobal;
 
-/** What Bun's own node:dgram passes. Where they have no effect, the port is not shared. */
+/**
+ * The flags for sharing a port, as Bun's own node:dgram passes them. Where they have no effect, the port is not shared.
+ */
 const FLAGS = { none: 0, port: 4, address: 16 } as const;
 
-/** When a reply bounces, Bun fails the next send instead, whoever that is for. The failure clears the error. */
+/**
+ * When a reply cannot be delivered, Bun reports that by failing the next send, even one to another client. The failure
+ * clears the error, so the send is tried again.
+ */
 const SEND_ATTEMPTS = 4;
 
 /** Listens on UDP and TCP, like `listenDns` on Node. */

@@ -1,5 +1,6 @@
-// Finds when an answer that is held outside the datacenter object must end, because a key in it expires. It reads the
-// finished reply, so it also covers a list that was sent in pages, whose headers left before its last rows were read.
+// The Worker and the replicas hold answers outside the datacenter object. Such an answer becomes wrong when a key in it
+// expires, and this file finds that time. It reads the finished reply, because a long list is sent in pages, and its
+// headers leave before its last rows are read.
 import { text } from "../../src/util/bytes.ts";
 
 /** Quotes are escaped in a key's name, and values are in Base64, so only the field itself matches. */

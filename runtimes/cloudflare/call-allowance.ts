@@ -1,6 +1,7 @@
-// Counts the calls to the network that the current event has made. The free plan allows 50 and the paid plan thousands,
-// and a Worker cannot ask for its plan. So there is no limit here until Cloudflare refuses a call. That is remembered
-// for a day. https://developers.cloudflare.com/workers/platform/limits/#subrequests
+// Cloudflare limits the outgoing calls (subrequests) of one event, such as an alarm. This file counts them, so that
+// health checks do not use them all. The free plan allows 50 and the paid plan thousands, and a Worker cannot ask for
+// its plan. So no limit is assumed until Cloudflare refuses a call. That limit is then remembered for a day.
+// https://developers.cloudflare.com/workers/platform/limits/#subrequests
 import type { SqlStorage } from "./object-state.ts";
 import { unlessOverQuota } from "./quota/quota-error.ts";
 import { readMeta, writeMeta } from "./storage/schema.ts";

@@ -1,4 +1,5 @@
-// Restricts objects to a jurisdiction. One name is another object in each: see datacenter/jurisdiction-claim.ts.
+// Restricts objects to a jurisdiction, such as the EU. The same name leads to a different object in each jurisdiction,
+// so datacenter/jurisdiction-claim.ts guards against a change of the setting.
 // https://developers.cloudflare.com/durable-objects/reference/data-location/
 import type { ObjectNamespace } from "./object-state.ts";
 

@@ -1,5 +1,6 @@
-// The calls that an object makes. It must stay awake until they have ended. They share six connections and the
-// allowance of the current event. Checks come last, and go on in another alarm when this event can make no more calls.
+// Tracks the calls that an object makes, because it must stay awake until they have ended. Cloudflare gives an object
+// six connections at once, and each event (a request, a message or an alarm) a limited number of calls, its allowance.
+// Health checks have the lowest priority. When the allowance is used up, they go on in another alarm.
 import type { HttpProbe } from "../../src/platform.ts";
 import { CallAllowance, isOverAllowance } from "./call-allowance.ts";
 import { CheckTurns } from "./checker/check-turns.ts";

@@ -1,4 +1,4 @@
-// The invitation by which this Worker belongs to datacenters on machines.
+// Reads the secret PROCONSUL_INVITATION. Datacenters on machines issue it, to let this Worker join them as a secondary.
 import {
   parseWorkerInvitation,
   TUNNEL_PATH,
@@ -28,7 +28,9 @@ export function invitationOf(environment: Environment, hasAcls: boolean): Worker
 }
 
 /**
- * The key that admits a server's call, or "". With a mistyped address, somebody else has got it, so it opens nothing.
+ * The key that a server's call must present, or "" if none is accepted. It is valid only on the host that the
+ * invitation names. If that address was mistyped, the servers have sent the key to somebody else, so it must open
+ * nothing here.
  */
 export function invitedKey(environment: Environment, hasAcls: boolean, { hostname, pathname }: URL): string {
   const invitation = pathname === TUNNEL_PATH ? givenInvitation(environment) : invitationOf(environment, hasAcls);

@@ -156,7 +156,10 @@ export class ObjectPlatform implements Platform {
     if (earlyMs > 0 && earlyMs <= EARLY_MS) await new Promise((resolve) => setTimeout(resolve, earlyMs));
   }
 
-  /** Waits for the alarm that was last asked for, if only rounding parts it from the one that rings. Else null. */
+  /**
+   * Two timers for the same moment may differ by rounding. If the next alarm that was asked for is that close, this
+   * waits for it, so that one alarm serves both. Otherwise it returns null.
+   */
   untilTwinIsDue(): Promise<void> | null {
     const leftMs = Math.ceil((this.#ringing?.next ?? Infinity) - performance.now());
     return leftMs > ROUNDING_MS ? null : new Promise((resolve) => setTimeout(resolve, Math.max(0, leftMs)));

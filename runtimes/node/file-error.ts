@@ -10,9 +10,10 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 /**
- * The error with a readable message, such as `open x: no such file or directory`. It hides a path that may be a
- * secret, unless it exists.
- * @param holdsSecret true for a file with a token or a key
+ * Returns the error with a readable message, such as `open x: no such file or directory`. Somebody may have pasted a
+ * token or a key in place of a file name, and that must not reach a log. So a path that looks like a secret is hidden,
+ * unless such a file exists.
+ * @param holdsSecret true for a file with a token or a key. Then a word that looks like a password is hidden too.
  */
 export function readableError(path: string, error: unknown, holdsSecret: boolean = false): Error {
   const { code = "", message } = error as NodeJS.ErrnoException;

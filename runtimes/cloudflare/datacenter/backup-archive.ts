@@ -12,8 +12,10 @@ import type { Environment } from "../worker-variables.ts";
 const invalid = (flaw: string): OperationalError => new OperationalError("invalid-request", `CONFIG: ${flaw}`);
 
 /**
- * The binding decides the bucket. The bucket in the URL is for commands on other machines.
- * @param checks they share the object's connections with the bucket, and must make room.
+ * Opens the archive in the bound bucket. Only the path of `backup.to` is used here. The bucket's name in that URL is
+ * for commands on other machines, which have no binding.
+ * @param checks the queue of health checks. An object may have only six connections at once, so each call to the bucket
+ * goes through this queue, ahead of the checks.
  * @throws OperationalError
  */
 export function bucketArchive(

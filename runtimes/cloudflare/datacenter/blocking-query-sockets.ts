@@ -62,7 +62,8 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
   const ask = (query: string, signal: AbortSignal): Reply | Promise<Reply> =>
     running.handle(new SocketRequest(query, kept, signal));
   const readNow = (): Reply | Promise<Reply> => ask(withoutIndex(target), over.signal);
-  // Without an answer from here, the Worker asks by a plain request, which can wait for room.
+  // Reserves memory for a reply. If there is none, the reply is not sent. The Worker then asks with a plain request,
+  // which can wait for memory.
   const hasRoom = (reply: Reply): boolean =>
     reply.status !== 429 && sockets.reserve(socket, bodyLength(reply), running);
   try {
@@ -74,7 +75,7 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
       if (isHeld && fingerprint !== kept.fingerprint) return null;
       const changed = isHeld && !kept.isEmpty ? untilListChanges(agent.server, target, rights, signal) : null;
       if (changed !== null) return changed;
-      // A rise of the index that wakes nobody must not end the query after a sleep either.
+      // Some rises of the index do not wake a waiting query. With `held`, they do not end it after a sleep either.
       let reply = ask(isHeld ? `${target}&held` : target, signal);
       // A query that already waits on an empty prefix goes on waiting, although its index has risen.
       if (kept.isEmpty && !(reply instanceof Promise) && isEmptyList(agent.server.state, target, reply))
@@ -116,7 +117,10 @@ function withoutIndex(target: string): string {
   return url.pathname + url.search;
 }
 
-/** @param lease the lease of an answer that the Worker should hold, or null for the final answer. */
+/**
+ * @param lease says how long the Worker may hold this answer, such as until the token expires. Null for the final
+ * answer.
+ */
 async function send(socket: ObjectSocket, target: string, reply: Reply, lease: Lease | null): Promise<void> {
   const { status, body } = reply;
   const { headers } = splitWaitIndex(reply);

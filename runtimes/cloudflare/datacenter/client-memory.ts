@@ -1,5 +1,6 @@
-// Limits the memory of waiting clients. They get what the datacenter's records leave, and never take it from a write.
-// `bench/worker-watchers.ts` measures the sizes.
+// Limits the memory that watches and blocking queries take in a datacenter object. They get the part of the memory
+// budget that the store's records leave free, and never cause a write to be refused. A new one that does not fit is
+// refused instead. `bench/worker-watchers.ts` measures the sizes below.
 import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { reachOf } from "../../../src/endpoint/reach.ts";
@@ -32,7 +33,7 @@ export interface MemoryShare {
 export const streamBytes = ({ url }: Request): number =>
   WATCHER_BYTES + MEMBER_BYTES * Math.max(0, new URL(url).searchParams.getAll("of").length - 1);
 
-/** The standing of a request's token. */
+/** Classifies a request by its token. With ACLs off, every caller is trusted. */
 export async function callerClassOf(agent: Agent, token: string): Promise<CallerClass> {
   if (!agent.gate.isOn) return "trusted";
   const rights = await rightsOf(agent, token);

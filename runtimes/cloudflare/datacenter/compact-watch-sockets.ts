@@ -1,5 +1,6 @@
-// Compact streams over WebSockets. They work like the watches of `watch-sockets.ts`, but the socket stores what its
-// client knows of each watch. After a sleep, only the watches with news send a message.
+// Serves compact streams (`?compact`), which may carry many watches, over WebSockets. They work like the watches of
+// `watch-sockets.ts`, but the socket's attachment stores a mark for each watch: the position that its client has
+// reached. The attachment survives the object's sleep, so after a wake-up only the watches with news send a message.
 import { toResponse } from "../../../src/http/reply.ts";
 import { compactStreamOf } from "../../../src/http/watch/compact.ts";
 import type { Multiplexer } from "../../../src/http/watch/multiplexer.ts";
@@ -22,20 +23,23 @@ import {
 
 /** A wake-up waits at most this long for the watches to resume. */
 const RESUME_MS = 2000;
-/** Smaller streams count for little, and one address may have too many of them to probe. */
+/**
+ * A new stream probes the older streams of its address, to find those whose client has left. Only streams with this
+ * many watches are probed. Smaller ones take little memory, and one address may have too many of them.
+ */
 const PROBED_WATCHES_MIN = 16;
 const TAG_CHARS_MAX = 256;
 
 /** The state of a stream, stored in its socket's attachment. */
 interface KeptStream extends SocketClient {
   readonly target: string;
-  /** See `packMarks`. */
+  /** The position of each watch, encoded by `packMarks`. */
   readonly marks: string;
   /** The client is waiting for a frame. */
   readonly isAsked: boolean;
-  /** See `PACKED_HEADER`. */
+  /** Large messages go out as compressed frames. The Worker asks for that with `PACKED_HEADER`. */
   readonly takesFrames?: boolean;
-  /** The client has sent `LINES_HEADER`. */
+  /** The client accepts several messages in one frame, one on each line. It says so with `LINES_HEADER`. */
   readonly takesLines: boolean;
   /** The watches read this object's own store, which cannot change while it sleeps. */
   readonly isLocal: boolean;

@@ -1,5 +1,7 @@
-// Keeps a change of the jurisdiction from showing an empty datacenter. The object without a jurisdiction either is the
-// datacenter, or stores only the name of the jurisdiction that has it. A new object asks there before it starts.
+// Refuses a change of PROCONSUL_JURISDICTION. The same name leads to a different Durable Object in each jurisdiction,
+// so after a change the datacenter would seem to be empty. Therefore a new object first claims its datacenter at the
+// object of that name without a jurisdiction. That object either is the datacenter itself, or stores only which
+// jurisdiction has it.
 import { OperationalError } from "../../../src/types/error.ts";
 import type { ObjectState, SqlStorage } from "../object-state.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";

@@ -1,5 +1,6 @@
-// Keeps a joined Worker a secondary while its invitation is unusable. It would otherwise become a second primary, with
-// no link that could report this. Only the removal of the secret ends the membership.
+// A Worker joins a primary datacenter through the secret PROCONSUL_INVITATION. If that later becomes unusable, the
+// Worker would start as a second primary, with no link over which it could report this. So the object stores the last
+// usable invitation, and falls back on it. Only removing the secret ends the membership.
 import type { SqlStorage } from "../object-state.ts";
 import { invitationOf } from "../own-invitation.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";

@@ -1,5 +1,6 @@
-// Keeps a change of DATACENTERS from showing an empty datacenter. The object of the default name lists the Worker's
-// other datacenters, whether or not it is one itself. A new object asks there before it starts.
+// Refuses a change of DATACENTERS that drops all existing datacenters. Each name has its own Durable Object, so a
+// renamed datacenter would seem to be empty. The object with the default name keeps a list of the Worker's other
+// datacenters, whether or not it is one itself. A new object asks there before it starts.
 import { OperationalError } from "../../../src/types/error.ts";
 import type { SqlStorage } from "../object-state.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";

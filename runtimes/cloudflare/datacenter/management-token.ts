@@ -1,6 +1,6 @@
-// Keeps the Worker's secret in the store as a management token. Its accessor is fixed instead of random, so the token
-// with the previous secret can be found after a rotation, or after a restore has brought that token back.
-// The services and checks that were registered with the secret follow it to the next one.
+// Keeps the Worker's secret (PROCONSUL_TOKEN) in the store as a management token. Its accessor is fixed instead of
+// random, so the token with the previous secret can be found after a rotation, or after a restore has brought that
+// token back. Services and checks that were registered with an earlier secret are switched to the current one.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
 import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
@@ -31,7 +31,10 @@ export class ManagementToken {
   #hasFollowed = false;
   readonly #secret: string;
   readonly #datacenters: readonly string[];
-  /** The token is then local. So it outlasts replication, and works while the machines are away. */
+  /**
+   * The Worker has joined datacenters on machines by an invitation. The token is then local, so replication does not
+   * remove it, and it works while the machines cannot be reached.
+   */
   readonly #isInvited: boolean;
   #writing: Promise<void> | null = null;
 
@@ -79,7 +82,10 @@ export class ManagementToken {
     this.#hasFollowed = true;
   }
 
-  /** Returns the earlier secrets that registrations may still have. The row keeps them until those have followed. */
+  /**
+   * Returns the earlier secrets that registrations may still have. They stay on record until those registrations have
+   * been switched to the current secret.
+   */
   #noteSecret(): string[] {
     const { state, federation } = this.#server;
     // The secret is no token under a primary outside this Worker.

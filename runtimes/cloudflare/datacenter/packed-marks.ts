@@ -1,5 +1,8 @@
-// Packs the positions of a compact stream's watches into a text of bounded size, for its socket's attachment. The text
-// has the endings of the IDs, and then for each watch its index in base 36 and a letter for its ending and its `told`.
+// A compact stream must remember the position (mark) of each of its watches while the object sleeps. It keeps them in
+// its socket's attachment, which is small, so this file packs them into a text of bounded size.
+//
+// A mark's ID is an index followed by an ending, from the first dot on, which most watches share. The text lists the
+// endings once. Then each watch has its index in base 36, and one letter that encodes its ending and its `told`.
 import type { Mark } from "../../../src/http/watch/multiplexer.ts";
 
 const TOLD: readonly Mark["told"][] = ["new", "whole", "filtered", "failed"];

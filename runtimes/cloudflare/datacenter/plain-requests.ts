@@ -1,5 +1,6 @@
-// Counts the plain requests that hold memory for long: blocking queries that the Worker does not hold, and the bodies
-// of callers without rights, which are read before they are refused.
+// Charges ordinary HTTP requests to the memory limit of `client-memory.ts`, if they hold memory for long. These are
+// blocking queries that wait in the object instead of the Worker, and large bodies from callers without rights, which
+// are read before they are refused.
 import type { Agent } from "../../../src/agent/agent.ts";
 import type { Reply } from "../../../src/http/reply.ts";
 import { givenToken } from "../acl-mismatch.ts";

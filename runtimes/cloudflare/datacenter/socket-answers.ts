@@ -38,7 +38,10 @@ export function indexOf({ status, headers }: Reply): number {
   return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;
 }
 
-/** Takes the index that ends a wait out of the headers of a reply to `?held`. It leaves out what wakes nobody. */
+/**
+ * A reply to `?held` may have a header with a second index, which ignores the changes that wake no blocking query.
+ * Returns that index, and the other headers.
+ */
 export function splitWaitIndex({ headers }: Reply): { waitIndex: number | undefined; headers: readonly string[] } {
   const at = headers.indexOf(WAIT_INDEX_HEADER);
   if (at < 0) return { waitIndex: undefined, headers };

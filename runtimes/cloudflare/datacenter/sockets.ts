@@ -20,10 +20,14 @@ declare const WebSocketPair: new () => { 0: ObjectSocket; 1: ObjectSocket };
 const ATTACHMENT_CHARS_MAX = 15_100;
 /** The part of that for the `MemoryShare`. */
 const SHARE_CHARS = 100;
+/** How many clients' sockets may be in the middle of opening at once. */
 const OPENING_MAX = 8;
-/** One that takes longer waits for something else, such as another datacenter, and must not hold up the rest. */
+/**
+ * A socket that takes longer to open stops counting toward that limit. It waits for something else, such as another
+ * datacenter, and must not hold up the rest.
+ */
 const OPENING_MS = 250;
-/** `WATCHER_BYTES` has room for this. */
+/** An answer up to this size always fits, because `WATCHER_BYTES` has room for it. */
 const SMALL_ANSWER_BYTES = 4096;
 const OPEN = 1;
 

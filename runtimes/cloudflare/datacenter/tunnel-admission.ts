@@ -1,4 +1,6 @@
-// Answers a server that has the invitation's key and wants a tunnel, by the rules of accepted-clusters.ts.
+// Decides whether a server on a machine may open a tunnel to this Worker. The invitation's key is not enough, because a
+// restored copy of the cluster has it too. The rules are in accepted-clusters.ts. This file stores their state in the
+// object, and turns their verdict into a reply.
 import { datacenterList } from "../../../src/agent/actions/datacenters.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { raftConfiguration } from "../../../src/endpoint/operator.ts";

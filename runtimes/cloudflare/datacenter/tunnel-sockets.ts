@@ -28,7 +28,7 @@ export interface TunnelEvents {
   close(socket: ObjectSocket, why: string): void;
 }
 
-/** By agent. Only that of an invited Worker has them. */
+/** The handler of each agent's tunnels. Only the agent of an invited Worker has one. */
 export const tunnelsOf: WeakMap<Agent, TunnelEvents> = new WeakMap();
 
 /** Null if the socket may open. Its other end can pose as the primary, so no other secret of the Worker will do. */

@@ -32,7 +32,7 @@ interface KeptWatch extends SocketClient {
   readonly id: string;
   /** The client is waiting for a message. */
   readonly isAsked: boolean;
-  /** See `PACKED_HEADER`. */
+  /** Large messages go out as compressed frames. The Worker asks for that with `PACKED_HEADER`. */
   readonly takesFrames?: boolean;
   /** When the last message was sent, in epoch milliseconds. */
   readonly toldMs: number;

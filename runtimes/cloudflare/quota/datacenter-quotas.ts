@@ -1,4 +1,5 @@
-// Joins a datacenter object's storage to its meter, and ends an instance that a quota has interrupted.
+// Counts what a datacenter object uses of Cloudflare's daily quotas: requests, rows and time awake. It also ends the
+// instance when a used-up quota has interrupted its work, so that memory never shows what the storage lacks.
 import type { OperationalError } from "../../../src/types/error.ts";
 import type { QuotaReport } from "../../../src/types/usage.ts";
 import type { ObjectNamespace, ObjectState } from "../object-state.ts";

@@ -57,7 +57,10 @@ export class ReplicaObject {
     return this.#batch(config, request, url);
   }
 
-  /** A replica knows the cluster ID only from its answers, so each read carries the batch's pin. */
+  /**
+   * Answers a batch of reads. A client may name the cluster ID that it expects. A replica knows that ID only from its
+   * answers, so it passes the parameter on with each read.
+   */
   async #batch(config: AgentConfig, request: Request, url: URL): Promise<Response> {
     const named = url.searchParams.get(CLUSTER_PARAM);
     const pin = named === null ? "" : `&${CLUSTER_PARAM}=${encodeURIComponent(named)}`;

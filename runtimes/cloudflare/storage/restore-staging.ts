@@ -1,5 +1,6 @@
-// The second shelf, on which a restore builds the next store while the present one serves. The two then swap names, so
-// no row is written twice. No table is ever dropped: SQLite refuses that while an abandoned cursor awaits collection.
+// A restore builds the next store in a second pair of SQL tables (a `Shelf`), while the present pair goes on serving.
+// The two pairs then swap names, so no row is written twice. No table is ever dropped: SQLite refuses that while an
+// abandoned cursor awaits garbage collection.
 import type { SqlStorage } from "../object-state.ts";
 import { createShelf, first, LIVE, readMeta, type Shelf, writeMeta } from "./schema.ts";
 
