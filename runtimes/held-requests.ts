@@ -26,7 +26,7 @@ export class HeldRequests {
     this.max = max;
   }
 
-  /** The 429 for a client that is at its limit, or else null. Heartbeats have as many places again. */
+  /** The 429 for a client that is at its limit, or else null. For heartbeats the limit is twice as high. */
   #refusal(request: HttpRequest): Reply | null {
     const { max } = this;
     // Reading the address can cost system calls.
@@ -42,7 +42,8 @@ export class HeldRequests {
     let isHeld = true;
     this.#count += 1;
     let freePlace = this.#takePlace(request.remoteAddress);
-    // As in `ConnectionLimit.inputEnded`. Far from the limit, listening is not worth its cost.
+    // A write stops counting toward its client's limit when the client hangs up, as in `ConnectionLimit.inputEnded`.
+    // Far from the limit, listening for that is not worth its cost.
     const forget =
       this.max > 0 && this.#count > this.max / 2 && isWrite(request.method)
         ? request.onHangUp?.(() => {
@@ -81,7 +82,7 @@ export class HeldRequests {
     };
   }
 
-  /** Returns a function that frees it. */
+  /** Counts one more request of this address. Returns a function that undoes that. */
   #takePlace(address: string): () => void {
     this.#add(address, 1);
     return () => this.#add(address, -1);

@@ -6,7 +6,10 @@ import { andThen } from "../../src/util/and-then.ts";
 /** Answers a request whose body is unread. @param prefix the mount point as the URL spells it, without a final slash */
 type ServeBelow = (c: Context, request: Request, prefix: string) => Response | Promise<Response>;
 
-/** Each version of Hono has another way to tell the mount point, but all of them fill in a parameter. */
+/**
+ * The name of the route parameter that captures the path below the mount point. The mount point is derived from it,
+ * because each version of Hono has another way to report that directly.
+ */
 const REST = "proconsulPath";
 
 /** Returns an app for `app.route`. */

@@ -85,7 +85,8 @@ export function proxy(service: string, options: ProxyOptions = {}): Handler {
 function failure(error: unknown, discovery: Discovery): [502 | 503 | 504, string] {
   const { name } = discovery;
   if (error instanceof NoInstanceError) return [503, `${name} has no healthy instance`];
-  // `proconsul/client/routing` says so itself, and its `lookup` may be about other instances.
+  // A discovery from `proconsul/client/routing` reports a failed lookup as a `RoutingError`. Its `lookup` cannot tell,
+  // because that may be about other instances.
   const isRouted = "warnings" in discovery;
   if (isRouted ? (error as Error | null)?.name === "RoutingError" : discovery.lookup().source === "none")
     return [503, `the instances of ${name} could not be looked up`];

@@ -90,7 +90,9 @@ export interface AgentInstanceOptions {
   sources?: readonly ConfigSource[];
   /** Opens no port for other agents. */
   isAlone?: boolean;
-  /** The words that start the `proconsul` command. Without them, the server does not prove its backups. */
+  /**
+   * The words that start the `proconsul` command. The server runs it to verify its backups, so without them it cannot.
+   */
   tool?: readonly string[];
   backupStore?: StateStore | undefined;
   /** Called before the first port opens. @param advice set if a new agent would never find a leader */
@@ -270,7 +272,10 @@ export class AgentInstance {
     return this.#draining !== undefined;
   }
 
-  /** Closes the HTTP ports, and answers the requests that have begun. @param isBusy see `Stopping` */
+  /**
+   * Closes the HTTP ports, and answers the requests that have begun.
+   * @param isBusy true while the program that embeds the agent waits for a request of its own
+   */
   async drain(isBusy: () => boolean = () => false): Promise<void> {
     const agent = this.#running?.agent;
     const queries = this.#queries;
@@ -459,7 +464,8 @@ export class AgentInstance {
     try {
       refuseEnablingTls(this.#config, read.config);
       const isFenced = isLoopbackOnly(this.#config, running.agent.encryption.enabled, read.config);
-      // That could cut a cluster apart, which only a start can tell.
+      // The new settings would restrict this server to loopback. That could cut a cluster apart, which only a start can
+      // tell.
       if (isFenced && this.#fence?.isUp !== true)
         throw new OperationalError("refused", `these settings need a restart: ${LOOPBACK_ONLY}`);
       const useCertificates = this.#tls?.prepareReload(read.config);

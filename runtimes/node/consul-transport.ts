@@ -15,7 +15,10 @@ import { readableError } from "./file-error.ts";
 import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
 import { RESENDS_ON_BROKEN_CONNECTION } from "./workarounds.ts";
 
-/** The others describe the connection, or are set by the agent that the client asked. */
+/**
+ * The headers of Consul's reply that are passed on. The others describe the connection, or are set by the agent that
+ * the client asked.
+ */
 const KEPT_HEADERS =
   /^(?:x-consul-.*|x-cache|x-content-type-options|content-type|content-security-policy|age|allow|location|retry-after|vary)$/;
 const NOT_CONNECTED: ReadonlySet<unknown> = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"]);

@@ -25,7 +25,8 @@ export interface Stopping {
 export async function drainRequests({ agent, listeners, queries, isBusy, isHurried }: Stopping): Promise<void> {
   const startMs = performance.now();
   await Promise.all(listeners.map((listener) => listener.drain?.()));
-  // Those that wait in this server's own store need no second request.
+  // Blocking queries that wait in this server's own store are answered directly. The others are asked again without a
+  // wait.
   if (listeners.length > 0) await agent.answerWaiting();
   if (!isHurried()) queries.answer();
   const askedMs = performance.now();

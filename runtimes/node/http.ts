@@ -188,7 +188,8 @@ async function listenWith(
   const limit = new ConnectionLimit(options, { ...RULES, fullReply, perClientMax: () => max });
   const drain = new PortDrain();
   const admit = (socket: Socket): void => {
-    // Unread connections cannot free their places, so more of a round would only get this client refused.
+    // Accepting in rounds delays reading, and an unread connection goes on counting toward its client's limit. So a
+    // client that is near the limit does not prolong a round, which would only get it refused.
     if (!intake.hasUnread || !limit.isNearLimit(socket)) intake.accepts.noteAccepted();
     drain.add(connectionOf(socket));
     limit.admit(socket);

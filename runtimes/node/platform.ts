@@ -77,7 +77,9 @@ export interface NodePlatformOptions {
   /** The caller implements `auto_reload_config`. */
   watchesConfig?: boolean;
   grpcAddresses?: Platform["grpcAddresses"];
-  /** The words that start the `proconsul` command. Without them, the server does not prove its backups. */
+  /**
+   * The words that start the `proconsul` command. The server runs it to verify its backups, so without them it cannot.
+   */
   tool?: readonly string[];
 }
 

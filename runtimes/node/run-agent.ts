@@ -169,7 +169,8 @@ function holdSignals(): () => void {
 /** Handles signals as Consul does. Returns a function that removes the handlers. */
 function handleSignals(instance: AgentInstance, running: RunningAgent, end: (code: number) => void): () => void {
   const { log } = running.agent;
-  // Consul's code says that the node did not leave. Nobody waits for a development agent to return.
+  // Consul exits with 1 if the node did not leave the cluster. A development agent exits with 0, because nobody waits
+  // for it to return.
   const didNotLeave = (): void => end(instance.config.dev ? 0 : 1);
   let ending = false;
   const stop = (signal: string, leave: boolean): void => {

@@ -40,7 +40,8 @@ export class LateCluster {
   /** Resolves with true once the agent should start afresh. Its server then takes no more writes. */
   async appears(agent: Agent): Promise<boolean> {
     const { server, log, timers } = agent;
-    // Those that answer from the start have had their chance, so one that refuses this agent causes no loop.
+    // Agents that answer from the start are ignored: this one has already tried to join them. Otherwise one that
+    // refuses it would make it start afresh again and again.
     const known = await answering(agent);
     for (;;) {
       await timers.sleep(PAUSE_MS);
@@ -59,7 +60,10 @@ export class LateCluster {
   }
 }
 
-/** It pings and does not join, because its group would add the empty servers that it met. */
+/**
+ * The addresses of `retry_join` at which an agent answers. It only pings them, because after a join this server would
+ * add any empty servers there to its own group.
+ */
 async function answering({ config, lan, network }: Agent): Promise<string[]> {
   const { found = [] } = (await lan.gossip?.addresses.resolveKnown(config.retryJoin.addresses)) ?? {};
   const answers = (address: string): Promise<boolean> =>

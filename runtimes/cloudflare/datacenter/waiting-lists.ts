@@ -1,4 +1,4 @@
-// Only a few long lists are sent at once, to bound memory, and a further read gets a 429. This file queues such a read
+// Only so many long lists may be in progress at once, and a further read gets a 429. This file queues such a read
 // instead of passing the refusal on. It holds no rows while it waits, and runs again when there is room.
 import type { Agent } from "../../../src/agent/agent.ts";
 import { turnsOf } from "../../../src/host/long-work-turns.ts";

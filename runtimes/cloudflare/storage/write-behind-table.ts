@@ -1,9 +1,10 @@
-// A table whose writes outside a transaction wait while a quota is used up. They are an agent's notes to itself, such
-// as deadlines, and come from timers and renewals that have nobody to tell of a refusal.
+// While Cloudflare's daily quota of writes is used up, this table keeps writes outside a transaction in memory, and
+// stores them later. Such writes are an agent's notes to itself, such as deadlines. They come from timers and session
+// renewals, which have nobody to tell of a refusal.
 import type { StoredTable } from "../../../src/state/storage/stored-tables.ts";
 import { isOverQuota } from "../../../src/types/error.ts";
 
-/** See `GuardedStorage.later`. */
+/** Repeats a refused write until it succeeds, as `GuardedStorage.later` does. Null cancels the write of that name. */
 export type Later = (name: string, write: (() => void) | null) => void;
 
 /** Single rows are read as they were last written. Ranges and the size show only what is stored. */

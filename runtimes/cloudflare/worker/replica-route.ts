@@ -31,7 +31,8 @@ export async function askReplica(
     const replica = replicas.get(replicas.idFromName(replicaName(datacenter, region)), { locationHint: region });
     return await withAclMark(replica, hasAcls).fetch(inner.clone());
   } catch (error) {
-    // Its readers would overload the datacenter too, which also holds the locks and takes the heartbeats.
+    // An overloaded replica is not bypassed. Its readers would then overload the datacenter, which also holds the locks
+    // and takes the heartbeats.
     return (error as CallError | null)?.overloaded === true ? failure(error, true, true) : null;
   }
 }

@@ -14,11 +14,14 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer is shared until its fir
 
 /** How long an answer is shared, from the moment that it was asked for. A revoked token is served no longer. */
 const SHARED_MS = 1000;
-/** The clock stands still while a request does no I/O, so a loop of reads would never see an answer grow old. */
+/**
+ * How many reads may share one answer. In a Worker, the clock stands still while a request does no I/O, so a loop of
+ * reads would never see an answer grow old.
+ */
 const USES_MAX = 1000;
 /** The first read may have been cancelled without a trace. After this long, another takes its place. */
 const WAIT_MS_MAX = 500;
-/** How often a read looks whether the first has its answer. */
+/** Equal reads wait for the first one's answer, and poll for it at this interval. */
 const LOOK_MS = 5;
 const ANSWER_BYTES_MAX = 256 * 1024;
 const BYTES_MAX = 2 * 1024 * 1024;

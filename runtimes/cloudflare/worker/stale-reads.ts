@@ -34,7 +34,8 @@ export function staleQuestionOf({ pathname, search }: URL, datacenter: string): 
   if (OTHERS.some((name) => query.has(name)) || (query.get("dc") || datacenter) !== datacenter) return null;
   if (maxStaleMs === null || waitMs === null || !/^\d{1,20}$/.test(index)) return null;
   for (const name of ["max_stale", "wait", "index", "dc"]) query.delete(name);
-  // Only there do quiet readers wait for less than others, so elsewhere they share an answer.
+  // `?quiet` changes when a query wakes only on this path. Elsewhere it is dropped, so that reads with and without it
+  // share an answer.
   if (pathname !== "/v1/catalog/services") query.delete("quiet");
   query.set("stale", "");
   query.sort();

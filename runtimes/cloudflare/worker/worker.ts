@@ -68,7 +68,8 @@ async function guarded(
   if (url.pathname.includes("//")) return moved(url.pathname.replace(/\/+/g, "/") + url.search);
   const datacenter = datacenterOf(url.searchParams.get("dc") ?? "", url, environment);
   const token = hasAcls ? aclTokenOf(request, url) : "";
-  // A pin is about the datacenter at this address, whose object never sees a request for one of the others.
+  // A client may name the cluster ID that it expects at this address. If `?dc=` selects another object of this Worker,
+  // that ID is not the object's, so the parameter is dropped.
   const isAside = url.searchParams.has(CLUSTER_PARAM) && datacenter !== datacenterOf("", url, environment);
   const inner = new Request(without(isAside ? ["token", CLUSTER_PARAM] : ["token"], url, request), request);
   for (const name of NOT_FROM_OUTSIDE) inner.headers.delete(name);

@@ -1,5 +1,6 @@
-// Paces the objects that are read ahead over HTTP. Each has a connection of its own, so large ones would crowd each
-// other out of a thin link, and the one that is needed first would arrive last. Small ones still go side by side.
+// Reading an archive over HTTP fetches several objects ahead, each on a connection of its own. On a slow link, large
+// ones would crowd each other out, and the one that is needed first would arrive last. So a download starts only when
+// those before it have less than a window of bytes left to receive. Small objects still go side by side.
 import type { StoreRequest } from "../../storage/request-retries.ts";
 
 /** Makes a request with these members. */

@@ -45,7 +45,7 @@ export async function archiveAccess(
 
 /**
  * Opens an archive for a server. @throws OperationalError
- * @param tool the words that start the `proconsul` command. Without them this server runs no proofs.
+ * @param tool the words that start the `proconsul` command. Without them this server cannot verify its backups.
  */
 export async function archivePlace(
   { to, keyFile }: BackupConfig,

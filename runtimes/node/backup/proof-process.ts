@@ -1,4 +1,6 @@
-// Runs a server's proof in a process of its own. That may take any time while it reads from the storage.
+// Runs a server's proof, which is the verification of its backup (`backup verify`), in a process of its own. A proof
+// may take any time, so it has no deadline. Instead the process writes a byte to stderr now and then while data arrives
+// from the storage, and is killed if it stays silent for too long.
 import { runProgram } from "../checks/run-program.ts";
 
 /** Asks the process for signs of life. */

@@ -118,7 +118,7 @@ class RedisConnection {
   readonly #closed: () => void;
   readonly #watch: Watch;
   readonly #waiting: Waiting[] = [];
-  /** That of the first waiting command. The others are behind it on the connection. */
+  /** Watches the progress of the first waiting command. The others are behind it on the connection. */
   #transfer: StorageTransfer | null = null;
   /** The lists that are being received, the innermost last. */
   readonly #lists: { items: Reply[]; length: number }[] = [];

@@ -13,11 +13,17 @@ import { httpsFetch, needsOwnFetch, needsRuntimeProxy, withRedirects } from "../
 import { machineRoots } from "../tls/machine-authorities.ts";
 import { FETCH_USER_AGENT } from "../workarounds.ts";
 
-/** The pauses between them add up to between 3 and 6 seconds. */
+/** How often a request is tried. The pauses between the attempts add up to between 3 and 6 seconds. */
 const ATTEMPTS = 7;
-/** A runtime's `fetch` may give an upload only five minutes, in which the lowest rate carries little more than this. */
+/**
+ * Larger uploads bypass the runtime's `fetch` if they can. It may give an upload only five minutes, and at the lowest
+ * supported rate little more than this is sent in that time.
+ */
 const RUNTIME_UPLOAD_BYTES_MAX = 512 * 1024;
-/** What the runtime's `fetch` sends. A firewall that lets small uploads through must know the large ones too. */
+/**
+ * The headers that the runtime's `fetch` adds. Large uploads get them too, or a firewall that goes by them would pass
+ * only the small ones.
+ */
 const RUNTIME_HEADERS = new Map([
   ["accept", "*/*"],
   ["user-agent", FETCH_USER_AGENT],

@@ -64,7 +64,7 @@ interface Spellings {
   readonly hasOther: boolean;
 }
 
-/** A redirect chooses its URL, so long ones are not kept. */
+/** Longer URLs are not cached, because a server can redirect to a URL of any length. */
 const KEPT_URL_LENGTH_MAX = 512;
 const spellings = new TwoGenerationCache<string, Spellings>(1024);
 

@@ -1,4 +1,5 @@
-// `Timers.afterExcludingStalls` for the probes that run on the runtime's own timers.
+// A timeout for probes that does not count the time in which this process was stalled, so that a busy agent does not
+// fail a healthy service. It is `Timers.afterExcludingStalls` on the runtime's own timers.
 import { StallAwareDeadline } from "../../../src/util/stall-aware-deadline.ts";
 
 /** Calls `fire` after `limitMs`, not counting the delays of this process. Returns a function that cancels it. */

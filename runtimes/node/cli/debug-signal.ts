@@ -2,7 +2,10 @@
 // and makes Node and Deno open a debugger, through which any user of the machine could run code in this process.
 import { OPENS_DEBUGGER_DESPITE_LISTENER } from "../workarounds.ts";
 
-/** The debugger may open before or after the listener is called. Turns are counted, because the process may stall. */
+/**
+ * The debugger may open before or after the listener is called, so it is closed again on this many turns of the event
+ * loop. A time would not do, because the process may stall.
+ */
 const CLOSING_TURNS = 500;
 
 /** Keeps the signal from ending this process, and from leaving a debugger open. */

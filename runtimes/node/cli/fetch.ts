@@ -21,7 +21,7 @@ const KEY_TREE = /\/v1\/kv\/[^?]*\?(?:.*&)?recurse\b/;
 
 const uploads = new WeakMap<AbortSignal, BodyUpload>();
 
-/** See `CliIo.followUpload`. */
+/** Returns a function that says how much has been sent of the body of the next request with this signal. */
 export async function followUpload(signal: AbortSignal): Promise<() => Promise<Sent>> {
   const upload = new (await import("../http/upload.ts")).BodyUpload();
   uploads.set(signal, upload);

@@ -1,10 +1,14 @@
-// A shell that kills a program if this process dies, as by SIGKILL. It has a session of its own, so it outlives a
-// signal to our group, and it notices our death as the end of a pipe.
+// Keeps a program that we started from running on after this process has died, as by SIGKILL. A small shell, the guard,
+// notices our death as the end of a pipe, and then kills the program. It has a session of its own, so it outlives a
+// signal to our process group.
 import { spawn } from "node:child_process";
 import { procRow } from "../host/process-table.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 
-/** It reads the program's ID, and then one more line, which dismisses it. The loop finds other groups, and orphans. */
+/**
+ * The guard reads the program's PID, and then one more line, which dismisses it. If the pipe ends instead, it kills the
+ * program's group. The loop then finds the program's processes in other groups, and its orphans.
+ */
 const SCRIPT = `trap '' HUP INT QUIT TERM USR1 USR2
 read -r first && [ -n "$first" ] || exit
 read -r _ && exit

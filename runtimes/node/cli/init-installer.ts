@@ -17,7 +17,7 @@ import { ignoreDataDir, ignoreIn } from "../storage/git-ignore.ts";
 import { NodeTls } from "../tls/agent-tls.ts";
 import { sentChain } from "../tls/deno-chain.ts";
 
-/** It is tried once for each server, so it must be enough for a starved machine. */
+/** The timeout of a TLS handshake. Each server is tried only once, so it must be enough for an overloaded machine. */
 const HANDSHAKE_MS = 15_000;
 const PARENT_MODE = 0o755;
 

@@ -1,4 +1,6 @@
-// Starts a program, and follows all the processes that it consists of. See src/features/deploy/DESIGN.md.
+// Starts a program for a command such as `run` or `lock`, and tracks all its descendants. The program may be a shell or
+// `npm`, so a signal to the first process alone could leave the real work running. Each "look" below is one reading of
+// the system's process table. See src/features/deploy/DESIGN.md.
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -40,7 +42,10 @@ export class ProcessTree implements ChildHandle {
   readonly exit: Promise<ChildExit>;
   #child: ChildProcess | undefined;
   #guard: ProgramGuard | undefined;
-  /** In a shared group, an orphan is known by this variable, which it has inherited. */
+  /**
+   * At a terminal, the program shares our process group. It then gets a variable of this name, by which its orphans can
+   * be recognized, because they inherit it.
+   */
   readonly #mark: string | undefined;
   /** The IDs of the processes at the last look. */
   #known = new Set<number>();

@@ -29,7 +29,10 @@ export function setStatusLine(text: string): void {
   process.stderr.write(ERASE + line);
 }
 
-/** See `CliIo.printsData`. */
+/**
+ * A command calls this when its output is data. If that goes to a terminal, the line is turned off, because under `ssh
+ * -t` or `docker exec -t` it would end up in the same file as the data.
+ */
 export function keepOutOfData(): void {
   isOff = process.stdout.isTTY === true;
 }

@@ -1,4 +1,6 @@
-// Reads the secret that an agent was started with, and says whether it fits the agent's data.
+// An agent can set itself up from a setup secret (server.env or client.env), which it gets in a variable or a file.
+// This reads that secret. If the agent already has data, it checks that the secret is for the same datacenter, and is
+// not outdated.
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { secretHash } from "../../../src/acl/hash.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
@@ -44,7 +46,7 @@ export function readSecret(name: string, value: string): SetupSecret {
 }
 
 function fileAt(path: string): string {
-  // An error would quote it.
+  // Somebody gave the secret itself in place of a path. The error for a missing file would quote it.
   if (/pc[a-z]\d+_[\w-]{32}/.test(path)) throw refused(`It takes a path. The secret belongs in ${SECRET_VARIABLE}`);
   if (path === "") throw refused("It is empty: set it to the path of server.env or client.env");
   try {
@@ -71,7 +73,7 @@ export function checkSecret(name: string, value: string, own: { dataDir: string;
   const generation = existsSync(file)
     ? parseOwn(FILES.rotation, readFileSync(file, "utf8"), rotationForm).generation
     : 0;
-  // A later one is right: this agent was off during that rotation, and catches up.
+  // A secret of a later generation is accepted: this agent was off during that rotation, and catches up.
   const isOwn = isOfAuthority(asInvitation(secret), own.authorities);
   if (secret.generation <= generation && !isOwn)
     warn(`The secret in ${name} is wrong: it is for another datacenter than the one of ${own.dataDir}`);

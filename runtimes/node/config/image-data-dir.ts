@@ -15,8 +15,11 @@ const CONSULS_FILES = ["serf/local.snapshot", "raft/raft.db"];
 const DEV_FOLDER = ".cache/dev-agent";
 
 /**
- * Chooses between the image's folder and a `data_dir` in files that the command names. Consul's image overrides that
- * setting, but not here if it has data, or is usable while the user has not mounted or named the image's.
+ * The image has a default data directory, and a configuration file may set another `data_dir`. This chooses one.
+ *
+ * If the command names the file: Consul's image overrides the setting. Here the setting wins if its folder has data, or
+ * if it is usable and the user has neither mounted nor named the image's folder.
+ *
  * For other files, the entry point lists the mounts. The setting then counts only if it is on one of them.
  * @returns the value for `-data-dir`, or null if there is nothing to choose
  */

@@ -23,7 +23,10 @@ export function withLocalConfig(flags: AgentFlags, env: Environment): AgentFlags
   return text && dir ? { ...flags, localConfig: { text, dir } } : flags;
 }
 
-/** Puts it in the place of a `local.json` in that folder. No file is written, so the folder may be read-only. */
+/**
+ * Adds `CONSUL_LOCAL_CONFIG` to the files, in the position that a `local.json` in the image's folder would have. No
+ * file is written, so the folder may be read-only.
+ */
 export function amongFiles(files: readonly ConfigSource[], { localConfig }: AgentFlags): readonly ConfigSource[] {
   if (localConfig === undefined) return files;
   const isEarlier = ({ name }: ConfigSource): boolean =>

@@ -11,13 +11,19 @@ import type { DnsHandle, DnsListener, DnsListenOptions } from "./tcp.ts";
 import { ownAddresses } from "../host/facts.ts";
 import { listenError } from "../sockets/open-port.ts";
 
-/** The agent sheds queries by time. This bounds the memory of those that it cannot judge, such as cached ones. */
+/**
+ * The memory assumed for one pending query, which limits how many may wait. The agent sheds most queries by how long
+ * they have waited. This limit is for those that it cannot judge so, such as cached ones.
+ */
 const QUERY_BYTES = 4096;
 const SOCKETS_MAX = 256;
 const SCAN_MS = 1000;
 /** A machine with thousands of addresses spends at most this share of its time on listing them. */
 const SCAN_SHARE = 1 / 200;
-/** Linux has all of 127/8, but lists only 127.0.0.1. People use these. */
+/**
+ * On Linux, all of 127/8 is local, but only 127.0.0.1 is listed. These others are in common use, so they get sockets
+ * too.
+ */
 const LOOPBACK_ALIASES = [...Array.from({ length: 11 }, (_, at) => `127.0.0.${at + 1}`), "127.0.0.53", "127.0.1.1"];
 const FIRST_UNPRIVILEGED_PORT = 1024;
 
@@ -135,7 +141,10 @@ class Sockets {
     if (!this.#isClosed) this.#timer = setTimeout(() => void this.#scan(), pauseMs).unref();
   }
 
-  /** The wildcard gets what was sent to an address without a socket. A local client's own socket tells which. */
+  /**
+   * The wildcard socket gets the queries to addresses that have no socket of their own, and cannot tell which address
+   * was asked. For a local client, Linux's table of sockets shows that, and the reply is sent from there.
+   */
   #fromAskedAddress(otherwise: SendPacket): SendPacket {
     return (packet, port, address) => {
       if (this.#sharing === "none" || this.#isLookingUp || !address.startsWith("127."))

@@ -22,7 +22,9 @@ export class GrpcPorts {
   readonly #config: AgentConfig;
   #reloaded: AgentConfig;
   readonly #agentTls: NodeTls | undefined;
-  /** It is apart from the agent's, so that a fault in `tls.grpc` harms only this port. */
+  /**
+   * The certificates of `tls.grpc`. They are kept apart from the agent's, so that a fault in them harms only this port.
+   */
   #tls: NodeTls | null = null;
   readonly #listeners = new Map<ListenAddress, Listener>();
   readonly #limit: ConnectionLimit;

@@ -1,5 +1,6 @@
-// Keeps garbage within its share on a small machine. No runtime does that: each lets tens of megabytes of dead buffers
-// pile up whatever the container's limit, and Bun and Deno have no setting for it once they run.
+// Forces garbage collections on a small machine, so that garbage stays within its share of the memory limit. No runtime
+// does that: each lets tens of megabytes of dead buffers pile up whatever the container's limit, and Bun and Deno have
+// no setting for it once they run.
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { HeapUse } from "../../../src/platform.ts";
@@ -13,7 +14,10 @@ const CALM_MS = 200;
 const BUSY_MS = 10;
 /** Below this part of the limit, a collection would only cost time. */
 const SHORT = 0.6;
-/** V8 collects in the background by itself, and a forced collection stops a throttled agent for a second or two. */
+/**
+ * Replaces `SHORT` on V8. It is higher, because V8 collects in the background by itself, and a forced collection stops
+ * a throttled agent for a second or two.
+ */
 const V8_SHORT = 0.75;
 /** About what a busy runtime takes beside its heap and buffers: Bun, Deno and Node. */
 const RUNTIME_BYTES = (LACKS_V8_HEAP ? 44 : IGNORES_LATE_V8_FLAGS ? 64 : 24) * 1024 * 1024;

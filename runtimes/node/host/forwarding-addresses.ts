@@ -1,10 +1,14 @@
-// The addresses from which a container or a virtual machine sees connections to a port that its host publishes.
+// When a host publishes a port of a container or a virtual machine, the host's own connections to it do not arrive from
+// loopback. This file finds the addresses from which they seem to come.
 import { existsSync } from "node:fs";
 import { endianness } from "node:os";
 import { readProcFile } from "./default-route.ts";
 import { ifAvailable, networkInterfaces } from "./system-answers.ts";
 
-/** Routes change seldom, and a page must not be able to make the agent read them for each request. */
+/**
+ * How long the result is cached. Routes change seldom, and a web page must not be able to make the agent read them for
+ * each request.
+ */
 const KEPT_MS = 10_000;
 
 let kept: { atMs: number; addresses: readonly string[] } | null = null;

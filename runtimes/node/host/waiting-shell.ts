@@ -6,7 +6,10 @@ import { hasProc, INIT, type ProcessRow, procFile, procRow, SHELL } from "./proc
 import { ifAvailable } from "./system-answers.ts";
 
 const LOOK_MS = 250;
-/** A script of npm that is one command. It tells on every system, and even after the shell has died. */
+/**
+ * Matches an npm script that consists of our command alone, so its shell only waits for us. Unlike /proc, the script's
+ * text is known on every system, and even after the shell has died.
+ */
 const ONE_COMMAND = /^(?:"?proconsul\b|node agent\.ts\b)[^&|;]*$/;
 
 /** Calls `ended` when a shell that waits for this process exits. @returns a function that stops watching */

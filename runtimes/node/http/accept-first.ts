@@ -38,7 +38,10 @@ export class AcceptRounds {
     this.#isCounting = this.#hasAccepted = true;
   }
 
-  /** Reports a request of `node:http`, which reads ahead in its body. So only a few may wait for one round. */
+  /**
+   * Reports a request that came through `node:http`. That buffers a request's body while it waits, so each such request
+   * shortens the round, and only a few can pile up in one.
+   */
   noteReadAhead(): void {
     if (this.isAccepting) this.#turns += TURNS_MAX / READ_AHEADS_MAX;
   }

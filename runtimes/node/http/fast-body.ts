@@ -12,13 +12,19 @@ export const DISCARDED_MS_MAX = 10_000;
 export const SHED_LINGER_MS = 500;
 const OVERLOADED: FullCode = "rate-limited/overloaded";
 
-/** True if the rest of the request's body must stay unread, because that would cost half as much as serving it. */
+/**
+ * True if the reply refuses a request because the agent is overloaded. The rest of its body must then stay unread,
+ * because reading it would cost half as much as serving it.
+ */
 export const isShed = ({ headers }: Reply): boolean => headers.includes(OVERLOADED);
 
 /** True for an error that asks for its connection to be closed. */
 export const endsConnection = ({ status, headers }: Reply): boolean => status > 420 && headers.includes("Connection");
 
-/** A paused socket goes on reading until its buffer is full. This fills it, and is skipped afterwards. */
+/**
+ * A paused socket goes on reading until its buffer is full. These dummy bytes fill that buffer, so that the body stays
+ * with the kernel. They are skipped afterwards.
+ */
 let filler = Buffer.alloc(0);
 
 /** A body of known length, of which only the start has arrived. */

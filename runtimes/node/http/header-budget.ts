@@ -1,4 +1,6 @@
-// Counts the headers that `node:http` holds for a connection, from their first bytes until their request's reply.
+// A request's headers may be as large as a megabyte, and many such requests could fill the memory. This file charges
+// the headers that `node:http` holds for a connection to a shared budget, from their first bytes until the reply. A
+// request that does not fit gets a 429.
 import type { Socket } from "node:net";
 import type { HeaderRoom } from "../../../src/http/body-budget.ts";
 import { ERROR_HEADER } from "../../../src/types/error.ts";

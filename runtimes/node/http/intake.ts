@@ -41,7 +41,9 @@ export class Intake {
   ): (request: R) => Answer | Promise<Answer> {
     return (request) => {
       const { method, target, arrival } = request;
-      // A script that does not wait looks like a client that gave up, so its write is in doubt only if it is outdated.
+      // In a crowd, newer connections may be read before older ones. A request that was passed like this is marked,
+      // because its client may have given up. A script that does not wait for replies looks the same, so a write is
+      // marked only if a newer one has made it outdated.
       if (method === "GET" ? arrival?.isPassed : this.#unread.noteWrite(target, arrival)) request.isOutOfOrder = true;
       if (this.#isFree() || isHeartbeat(method, target)) return handle(request);
       return new Promise<void>((start) => this.#waiting.add(start, 0)).then(() => handle(request));

@@ -31,7 +31,7 @@ export function limitFlowing(stream: Readable, timeout: ProgressTimeout): void {
 
 /**
  * @param timeout runs only while a chunk is wanted, because the reader may be waiting for a slow link of its own.
- * @param declared its Content-Length, or 0.
+ * @param declared the request's Content-Length, or 0.
  * @param isCut tells a stream that was reset from one that has ended.
  */
 export async function* bodyChunks(

@@ -1,5 +1,6 @@
-// Connections that are accepted, but not read yet. A client that times out connects again, and that costs more than a
-// request. Served in their order, such clients would all be gone by their turn, and the queue would never end.
+// The queue of connections that are accepted, but not read yet. Under overload, a client times out and connects again,
+// which costs more than a request. Served in their order, such clients would all be gone by their turn, and the queue
+// would never end. So the newest go first then. That can reorder writes to one path, which `noteWrite` detects.
 import { pathOf } from "../../../src/http/canonical-path.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { fnv1a64 } from "../../../src/util/fnv.ts";

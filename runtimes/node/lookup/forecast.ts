@@ -1,5 +1,6 @@
-// Finds out, without a thread, how the system's resolver will fare with a name. It reads the hosts file, and asks the
-// machine's DNS servers with the runtime's asynchronous client.
+// A lookup by the system's resolver holds a thread, and may take long. This file predicts its outcome without a thread,
+// so that `lookup-queue.ts` can let quick names go first. It reads the hosts file, and asks the machine's DNS servers
+// with the runtime's asynchronous client.
 import { Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { LookupForecast, HostLookup } from "./lookup-queue.ts";

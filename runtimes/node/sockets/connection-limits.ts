@@ -1,5 +1,7 @@
-// Limits that keep one client from holding too many of a listener's resources. All limits on connections share one
-// rule: the connection that has been idle longest gives up its place, and the new one is refused only if none is idle.
+// Limits that keep one client from holding too many of a listener's resources. A connection has a "place" while it
+// counts toward the limits. All of them share one rule: the connection that has been idle longest gives up its place,
+// and the new one is refused only if none is idle. A "dismissed" connection has been refused or evicted, and may stay
+// open briefly to get its last reply.
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { type Connection, ConnectionGroup, connectionOf, Overflow } from "./connection.ts";

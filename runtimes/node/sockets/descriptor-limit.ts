@@ -11,7 +11,10 @@ const OWN = 32;
 const RESERVED_PART = 0.25;
 const RESERVED_MIN = 8;
 const RESERVED_MAX = 256;
-/** The share of that reserve that an agent must leave free, and a client that takes the place of another. */
+/**
+ * The share of that reserve that must stay free when another agent connects, and when a client connects for which
+ * another connection was closed (a successor).
+ */
 const LEFT_BY_AGENTS = 0.5;
 const LEFT_BY_SUCCESSORS = 0.75;
 /** The share of that reserve in which refused clients wait for their reply. */

@@ -1,5 +1,5 @@
-// TCP keep-alive (RFC 9293, 3.8.4). It ends a quiet connection whose other side has vanished, and so frees its place in
-// the limits. Node and Bun send ten probes, a second apart.
+// TCP keep-alive (RFC 9293, 3.8.4). It ends a quiet connection whose other side has vanished, which would otherwise go
+// on counting toward the limits on connections. Node and Bun send ten probes, a second apart.
 import type { Socket } from "node:net";
 import { CANNOT_SET_KEEP_ALIVE_INTERVAL } from "../workarounds.ts";
 

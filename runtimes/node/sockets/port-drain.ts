@@ -26,7 +26,8 @@ export class PortDrain {
 
   /** Closes the port, and makes each connection's next reply its last. */
   async begin(port: OpenPort): Promise<void> {
-    // The kernel resets the connections that wait to be accepted, and their clients may have written already.
+    // First accept the connections that are queued. Closing the port would reset them, and their clients may have sent
+    // a request already.
     const untilMs = performance.now() + ACCEPT_MS_MAX;
     do {
       this.#hasAccepted = false;

@@ -1,7 +1,8 @@
 // Ensures that only one agent uses a data directory. Lock files are numbered (`agent.lock.1`, …), and the highest is
 // the lock. An agent takes it by creating the next number, which only one contender can do. The holder deletes the
-// lower files but never the highest, so a slow contender can always detect that it lost. The file identifies the
-// holder, and lock-holder.ts says whether that lives. If it is out of sight, the time of the file's last touch tells.
+// lower files but never the highest, so a slow contender can always detect that it lost. The file names the holder's
+// process, and lock-holder.ts says whether that is alive. A process in another container cannot be seen, so the holder
+// also touches the file regularly.
 import fs from "node:fs";
 import { dirname } from "node:path";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -19,7 +20,10 @@ export interface DataDirLock {
 }
 
 const PREFIX = "agent.lock.";
-/** A draft or its companion, named by its holder's token. */
+/**
+ * A lock file is first written as a draft, named by its holder's token, and then linked to its number. This matches a
+ * draft, or the `.held` file that carries the kernel's lock on Windows.
+ */
 const DRAFT = /^agent\.lock\.[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}(?:\.held)?$/;
 const LOOK_AGAIN_MS = 250;
 
