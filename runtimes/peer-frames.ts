@@ -29,9 +29,9 @@ export const ECHO = 6;
 /** Ends a call that its caller has given up. */
 export const CANCEL = 7;
 
-/** Larger calls are sent as separate HTTP requests: the limit for one frame, and for a call in pieces. */
+/** The largest call that goes in one frame. */
 const CALL_BYTES_MAX = 1024 * 1024;
-/** See `CALL_BYTES_MAX`. */
+/** The largest call that a stream carries in pieces. A larger one is sent as a separate HTTP request. */
 export const PACED_CALL_BYTES_MAX: number = 8 * 1024 * 1024;
 /** Kind and id. */
 const HEAD_BYTES = 5;

@@ -110,7 +110,8 @@ export class PeerLink {
   /**
    * Returns true if the call was queued. Otherwise it leaves with the next write.
    * @param path the length-prefixed path
-   * @param subject as `CallTracker.subject`
+   * @param subject what a write changes, as in `CallTracker.subject`. It does not overtake a queued call whose subject
+   * overlaps.
    */
   call(id: number, path: Uint8Array, body: Uint8Array, subject?: string): boolean {
     const follows = subject === undefined || this.#queue.isEmpty ? undefined : overlapping(subject);

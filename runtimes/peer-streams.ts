@@ -78,7 +78,7 @@ export class StreamPeers implements Peers {
     }
   }
 
-  /** Meanwhile the call's tracker times it like a separate request. */
+  /** Holds a call back until `until` resolves. Meanwhile its tracker times it like a separate request. */
   #hold(address: string, { tracker }: StreamCall, until: Promise<unknown>): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const timeOut = (): void => reject(new OperationalError("timeout", `${address}: no answer in time`));

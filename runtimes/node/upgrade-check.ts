@@ -1,5 +1,6 @@
-// When a server starts on data that another version used last, this looks for live agents from before 0.8.0. It runs
-// before the server joins a pool or opens its log, so the earlier version can still start on the same data.
+// This version cannot work with agents from before 0.8.0. So when a server starts on data that another version used
+// last, it looks for live ones, and refuses to start if it finds any. This happens before the server joins a pool or
+// opens its log, so the earlier version can still start on the same data.
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Agent } from "../../src/agent/agent.ts";
@@ -14,7 +15,7 @@ import { concat, text } from "../../src/util/bytes.ts";
 import { VERSION } from "../../src/version.ts";
 import { openLogStore } from "./storage/log-store.ts";
 
-/** Whoever is silent for this long is refused later, if need be. */
+/** How long to wait for answers. An older agent that stays silent is refused later, if need be. */
 const WAIT_MS = 2000;
 /** Each one answers with the whole pool. */
 const MEMBERS_ASKED = 8;

@@ -2,7 +2,10 @@
 // may be able to. Any failure only means a slower start.
 import type * as Fs from "node:fs";
 
-/** Of the agent, and as many of commands, which thus never push it out. One takes about 4 MB, or 13 MB on Bun. */
+/**
+ * How many entries are kept for the agent. Commands have as many of their own, so they never push the agent's out. One
+ * takes about 4 MB, or 13 MB on Bun.
+ */
 const ENTRIES_MAX = 8;
 const AGENT_PREFIX = "code-";
 const COMMAND_PREFIX = "command-";

@@ -1,4 +1,4 @@
-// Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
+// Sends a request to a web server or an object store, and repeats it after a transient failure. AWS says that some 500s
 // and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
 import { LOWEST_BYTES_PER_MS } from "../../src/rpc/link/link.ts";
 import { readReply } from "../../src/rpc/wire/read-reply.ts";

@@ -1,5 +1,7 @@
-// Decides when a request to a storage has failed, by the rule of all links (src/rpc/DESIGN.md): it is silent for too
-// long, or the link moves less than the lowest rate. Its size is never a reason.
+// Decides when a request to an object storage has failed. A fixed timeout would fail a large object on a slow link. So,
+// as between agents (src/rpc/DESIGN.md), a request fails only if it is silent for too long, or if data moves at less
+// than the lowest rate that is allowed for. The progress of an upload cannot be seen, so during a long one the storage
+// is probed with small requests.
 import { LOWEST_BYTES_PER_MS } from "../../src/rpc/link/link.ts";
 import { ProgressTimeout } from "../../src/rpc/link/progress-timeout.ts";
 import { foregroundClock } from "../timeout-clocks.ts";

@@ -1,4 +1,5 @@
-// The agent in which `plan` rehearses.
+// A throwaway agent in memory. `proconsul plan` rehearses a folder of settings on it, without touching the real
+// datacenter.
 import { Transport } from "../../src/client/transport.ts";
 import type { MemoryAgent } from "../../src/features/stack/types.ts";
 import { startEmptyAgent } from "./empty-agent.ts";

@@ -1,5 +1,6 @@
-// Reads large entries back from the log's files. It knows which records hold any, and reads those whole, because only
-// a record has a checksum. A durable record is never written again, so reads need no turn among the writes.
+// Reads large entries back from the log's files, so that Raft need not keep them in memory. It knows which records hold
+// any, and reads those whole, because only a record has a checksum. A durable record is never written again, so reads
+// need not wait for writes.
 import type { LargeEntries } from "../../../src/platform.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import { OperationalError } from "../../../src/types/error.ts";

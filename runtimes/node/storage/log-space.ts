@@ -1,5 +1,7 @@
-// The room after the last record of the segment that is being written. It reads as zeros, but only written zeros take
-// blocks of the disk, and so reserve them. A large record goes into a hole instead, which spares it half of its writes.
+// Preallocates the space after the last record of the segment that is being written. That space must read as zeros.
+// Writing the zeros also reserves blocks of the disk, so a full disk shows before a record is written, but each byte is
+// then written twice. So a large record goes into a hole of a sparse file instead. The "reserve" is the space that is
+// kept for votes and compactions on a full disk.
 import { isDiskFull, type OpenFile, readAll, writeAll } from "./file-system.ts";
 import { SPARE_BYTES, writeZeros } from "./log-segment.ts";
 

@@ -72,7 +72,10 @@ class FileLogStore implements LogStore {
   readonly large: LogReader;
   readonly #dir: string;
   readonly #fs: FileSystem;
-  /** For work beside the writes, so that the log takes only one thread out of turn. */
+  /**
+   * For reads and deletions. Unlike the writes, these wait for their turn at the thread pool (`thread-pool.ts`), so the
+   * log takes only one thread out of turn.
+   */
   readonly #backgroundFs: FileSystem;
   readonly #options: Required<Omit<LogStoreOptions, "fileSystem" | "lost">>;
   readonly #lost: LogStoreOptions["lost"];
@@ -325,7 +328,8 @@ class FileLogStore implements LogStore {
     this.#place = place;
     if (place === "away") this.#options.notice(movedLogWarning(this.#dir));
     const { hardState } = this.#queued;
-    // A record that changes nothing exposes a copy, before somebody's write has to.
+    // The path may lead to a new mount of the same files, or to a copy. A copy will lack this record, which changes
+    // nothing, so the next look tells them apart without risking a real write.
     if (place === "alike" && hardState !== null) this.append({ hardState, entries: [] }).catch(() => {});
     if (place === "deleted" || place === "replaced") {
       this.#failure = lostLogError(this.#dir, place);

@@ -10,7 +10,10 @@ import { openLogStore } from "./log-store.ts";
 /** Without a cluster id from its first moment, the server would merge with a cluster that still runs. */
 const ID_FILES = ["node-id", CLUSTER_ID_BLOB];
 
-/** Removes what an interrupted attempt has left, and writes the seed if there is one. @throws OperationalError */
+/**
+ * Removes what an interrupted attempt has left, and writes the seed if there is one: the snapshot, its term and the
+ * server's ID. @throws OperationalError
+ */
 export async function seedServer(dataDir: string, seed: ServerSeed | null): Promise<void> {
   const raftDir = join(dataDir, "raft");
   const blobs = await openBlobs(dataDir);

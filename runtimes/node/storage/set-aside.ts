@@ -1,5 +1,7 @@
-// Lets a server join as a new one, if the operator has asked for that with a file. What it holds of its group moves to
-// a folder. Its keys, tokens and registrations stay, and so do the members by which it finds the group again.
+// Lets a server forget its Raft group and join it again as a new server, for example after its log was damaged. The
+// operator asks for that by creating a file in the data directory. The log, snapshots and IDs then move to a folder
+// `set-aside-N`. The server's keys, tokens and registrations stay, and so do the members by which it finds the group
+// again.
 import { join } from "node:path";
 import { JOIN_AS_NEW_FILE } from "../../../src/types/join-as-new.ts";
 import { type FileSystem, nodeFileSystem, storageError } from "./file-system.ts";

@@ -69,7 +69,8 @@ export class NodeTls extends Certificates implements AgentTls {
         serverOptions: ({ internalRpc }) => ({ requestCert: internalRpc.roots.length > 0, rejectUnauthorized: false }),
         secured: (socket, state) => {
           const certificate = verifiedCertificate(socket, state.internalRpc, "client");
-          // A lock-out also reaches connections that are open.
+          // The credential is judged again whenever the trusted CAs change, so a revocation also applies to open
+          // connections.
           credentials.set(
             socket,
             this.derive(({ trust }) =>

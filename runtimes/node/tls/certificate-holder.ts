@@ -89,7 +89,10 @@ export class Certificates {
     return [...files.internalRpc.roots, ...files.https.roots].some((root) => isRetired(root, trust));
   }
 
-  /** Takes over whom another holder trusts at run time, and its issued certificate if `withPair`. */
+  /**
+   * Copies from another holder the roots and revocations that it got at run time, and its issued certificate if
+   * `withPair`.
+   */
   follow(other: Certificates, withPair: boolean): void {
     const { issuedRoots, trust } = other.state;
     const issuedPair = withPair ? other.state.issuedPair : null;

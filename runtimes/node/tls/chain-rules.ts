@@ -66,7 +66,7 @@ function allows(leaf: X509Certificate, usages: number): boolean {
 /** False if its key usage lacks digitalSignature. Go ignores that, and other TLS libraries do not. */
 export const maySignHandshakes = (leaf: X509Certificate): boolean => allows(leaf, DIGITAL_SIGNATURE);
 
-/** What to say then. */
+/** The reason that is given when `maySignHandshakes` is false. */
 export const LACKS_SIGNATURE =
   "its key usage lacks digitalSignature, which Consul ignores. Issue the certificate again with digitalSignature";
 

@@ -28,7 +28,7 @@ export function channelBinding(socket: Socket, side: "caller" | "listener", peer
   }
   const own = tls.getFinished?.();
   const peer = tls.getPeerFinished?.();
-  // A stub's constant would be the same on every connection.
+  // A runtime might return a fixed placeholder here, which would be the same on every connection.
   if (own?.length !== BYTES || peer?.length !== BYTES || own.equals(peer)) return null;
   return side === "caller" ? own : peer;
 }

@@ -1,4 +1,6 @@
-// The certificates that a lock-out has revoked: those of a replaced CA, and client agents' earlier ones.
+// Decides which certificates are revoked. A lock-out shuts a compromised node out of the cluster. It raises the
+// generation that client agents' certificates must name, or replaces the agent CA. So a certificate is revoked if a
+// replaced CA signed it, or if it is a client agent's from an earlier generation.
 import type { X509Certificate } from "node:crypto";
 import { GENERATION_URI } from "../../../src/rpc/seal/tls-policy.ts";
 import { hasSigned } from "./deno-chain.ts";
@@ -17,7 +19,9 @@ export const AS_CONFIGURED: Revocations = { authorities: [], retired: [], genera
 export const isRetired = (root: X509Certificate, { retired }: Revocations): boolean =>
   retired.some(({ raw }) => raw.equals(root.raw));
 
-/** The roots of a `ca_file`, corrected. A block without one gets none. */
+/**
+ * The roots of a `ca_file`, without the replaced CAs and with the current ones. A block without a `ca_file` gets none.
+ */
 export function trustedRoots(configured: readonly X509Certificate[], trust: Revocations): X509Certificate[] {
   const isKnown = (root: X509Certificate): boolean => configured.some(({ raw }) => raw.equals(root.raw));
   const added = configured.length === 0 ? [] : trust.authorities.filter((root) => !isKnown(root));
