@@ -78,7 +78,8 @@ export class Visitors {
   }
 
   /**
-   * These settings change only with a restart, so a reload cannot open an agent that has passed.
+   * Returns the handler for visitors, after checking that ACLs keep strangers out. Those settings change only with a
+   * restart, so a later reload cannot undo the check.
    * @throws OperationalError if nothing would keep a visitor out
    */
   admit({ guardedByApp }: ApiOptions = {}): ServeVisitor {

@@ -11,9 +11,12 @@ import { type RuleOrigin, ruleSourcesInSteps, type TokenRecords } from "./rule-s
 /** Roles multiply with policies, so an explanation cites only the first rules of each sort. */
 const CITED_MAX = 100;
 const CITED_CHARS_MAX = 16_384;
-/** Parsing this much of a policy takes about as long as handling a row. */
+/**
+ * The work below yields its cost in rows, so that it can be spread over turns of the event loop. Parsing this many
+ * characters of a policy takes about as long as handling one row.
+ */
 const ROW_CHARS = 8;
-/** So does looking at this many rules. */
+/** Looking at this many rules also counts as one row. */
 const ROW_RULES = 8;
 
 /** A rule in HCL, and its origin. */

@@ -29,7 +29,10 @@ export const identityLists = (owners: readonly AclGrants[]): unknown[][] =>
 export const identityCount = (owners: readonly AclGrants[]): number =>
   identityLists(owners).reduce((sum, { length }) => sum + length, 0);
 
-/** It decides as the rules of `ruleSources` do. */
+/**
+ * The identities of one token and its roles. They give the same decisions as the rules that `ruleSources` would render
+ * for them.
+ */
 export class ManyIdentities {
   /** The rules that are the same for every name. */
   readonly shared: ParsedPolicy;

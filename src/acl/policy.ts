@@ -1,8 +1,8 @@
 // Parses and merges the rules of policies, in HCL or JSON. Rules are frozen, because many tokens share them.
 // https://developer.hashicorp.com/consul/docs/reference/acl/rule
 //
-// Consul accepts a level in any letter case, but merges only those in lower case. Here a level with capitals grants
-// neither more than it does in Consul, nor more than it says. So "Deny" always denies.
+// Consul accepts an access level in any letter case, such as "Read", but merges only those in lower case. Here a level
+// with capitals grants neither more than it does in Consul, nor more than it says. So "Deny" always denies.
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import { PolicyText } from "./policy-text.ts";

@@ -59,7 +59,8 @@ export class RuleSet {
 
   /** 22 URL-safe characters. They are equal for equal merged rules and settings, on every agent and in every run. */
   get fingerprint(): string {
-    // Two sets are made while this module loads. An old Node cannot encode, and must get as far as the version check.
+    // Encoded on first use. Two sets are made while this module loads, and an old Node, which cannot encode them, must
+    // get as far as the version check.
     return (this.#fingerprint ??= encodeBase64Url(this.#digest.subarray(0, 16)));
   }
 
