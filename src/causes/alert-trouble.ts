@@ -1,8 +1,11 @@
-// The one sentence about alerts that the first view needs.
+// One sentence for the overview of a datacenter's status, which says that alerts are not reaching their receivers.
 import type { AlertStatus } from "../types/alerts.ts";
 import { someOf } from "./words.ts";
 
-/** Empty unless somebody is not being told. A token that may not see the receivers still sees the deliveries. */
+/**
+ * Empty if alerts are being delivered. A token that may not read the receivers still sees the failed deliveries, so
+ * both are checked.
+ */
 export function alertTrouble({ State, Alerts, Receivers }: AlertStatus): string {
   if (State === "blocked") return "Alerts are not being sent.";
   const names = new Set([

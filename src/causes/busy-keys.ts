@@ -8,7 +8,10 @@ export const RUN_KEPT = 5;
 
 type Side = { readonly Session?: unknown } | null;
 
-/** Runs of changes, which must be given newest first. Locks, values, and creations or deletions run separately. */
+/**
+ * Sorts changes into runs, which are series of changes to one key without a long pause. Changes must be given newest
+ * first. Lock changes, value changes, and creations or deletions form separate runs.
+ */
 export class Runs<T> {
   readonly #runs = new Map<string, { oldestMs: number; items: T[] }>();
 

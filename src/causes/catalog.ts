@@ -2,8 +2,8 @@
 import { byName, compare, sortKeyOf } from "./words.ts";
 
 /**
- * `hit` is an instance that is out only because its node is critical. `new` is one whose check has no result yet. Only
- * the web UI marks a check so, because it can wait for the result.
+ * `hit` is an instance that gets no traffic only because its node is critical. `new` is one whose check has no result
+ * yet. Only the web UI marks a check as `new`, because it can wait for the result.
  */
 export type Status = "critical" | "warning" | "maintenance" | "new" | "hit" | "passing";
 /** Worst first. */

@@ -57,7 +57,11 @@ export function authorOf({ By }: Pick<ChangesRow, "By">): string {
   return By?.Address ? `from ${By.Address}` : "";
 }
 
-/** The journal knows no expiring keys, so one that becomes lasting has no `Before`. But it is older than its row. */
+/**
+ * Whether this write removed a key's TTL. The journal does not record keys that have a TTL, so such a row has no
+ * `Before`, just like the creation of a key. The difference is that this key's `CreateIndex` is lower than the row's
+ * index.
+ */
 export const lostItsTtl = ({
   Kind,
   Index,
@@ -170,8 +174,9 @@ export const mentions = (path: string, service: string): boolean =>
 export const HINT_MS = 60_000;
 
 /**
- * The last key, entry or registration with the service's name that changed shortly before it failed. The instances of
- * an outage may have failed one by one, so the start of each reason counts too.
+ * Finds a likely cause of a service's failure: the last change, shortly before it, to a key, config entry or
+ * registration that has the service's name. A service with no healthy instance may have lost them one by one. `reasons`
+ * groups those instances by why they get no traffic, and a change shortly before any critical group failed counts too.
  */
 export function changeBefore(
   {
