@@ -76,7 +76,10 @@ export class Agent implements Topology {
   readonly endpoints: Map<string, AnyEndpoint> = new Map();
   /** Member tags beside the configured ones. Features add them before the start. */
   readonly moreTags: Map<string, string> = new Map();
-  /** Loads the routes and endpoints that a lean agent started without. Null once they are there. */
+  /**
+   * A lean agent, such as a Worker's, starts without its rarely used routes and endpoints. This loads them, and is null
+   * once they are there.
+   */
   loadRest: (() => Promise<void>) | null = null;
   /** The read options of a query that sets none. */
   readonly defaultQuery: QueryOptions;
@@ -87,7 +90,7 @@ export class Agent implements Topology {
   #servesUntilMs = -Infinity;
   /** It has promised apps not to leave before this time, so that they can move their registrations. */
   staysUntilMs: number = -Infinity;
-  /** See `CoreOptions.stopped`. */
+  /** Called when the agent has stopped by itself. The process should exit with `exitCode`. */
   readonly stopped: (exitCode: number) => void;
   readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
   readonly #parts: Part[];

@@ -27,13 +27,16 @@ import type { Logger } from "./telemetry/logger.ts";
 
 /** The figures of a link that is no longer used are dropped after this time. */
 const UNUSED_MS = 600_000;
-/** A link that stays slow is logged this often. A distance is no news, so it is repeated more rarely. */
+/**
+ * A link whose rate stays low (a thin link) is logged this often. A long round trip seldom changes, so it is repeated
+ * more rarely.
+ */
 const THIN_REPEAT_MS = 300_000;
 const DISTANT_REPEAT_MS = 24 * 3_600_000;
 const LINKS_MAX = 256;
 /** As for `doctor`, a process is starved if it is held up for this share of the time. */
 const STARVED_SHARE = 1 / 4;
-/** Such a process is also late to say so. */
+/** The timeout for asking a peer whether it is starved. It is long, because a starved process is slow to answer. */
 const ASK_MS = 10_000;
 
 /** The parts of the agent that the report reads. */

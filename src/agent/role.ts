@@ -17,13 +17,15 @@ export interface AgentRole extends Part {
   readonly upstream: Upstream;
   /** On a client agent: the addresses of its cluster's servers, also of those that are not in the pool. */
   readonly rememberedServers?: readonly string[];
-  /** On a client agent: see `ClientCluster.follow`. */
+  /**
+   * On a client agent: moves to a rebuilt cluster that replaces its own. False if one of its own servers still answers.
+   */
   follow?(successor: Successor): Promise<boolean>;
   /** Loads the stored cluster id. Returns the member tags, unless they are the configured ones. */
   loadTags(): Promise<Tags | undefined>;
   /** Runs once the LAN pool has started. */
   open(): Promise<void>;
-  /** Runs after `handOver` if the agent spokes, before the pools are told. */
+  /** Runs after `handOver` if the agent leaves, before the pools are told. */
   leave?(): Promise<void>;
   /** Runs last, once the pools and the local services have stopped. */
   close?(): void;

@@ -263,7 +263,8 @@ export class TokenResolver implements RightsResolver {
     const startedMs = timers.now;
     const rights = this.#store?.resolve(secret) ?? null;
     if (rights !== null) this.#times.add(timers.now - startedMs);
-    // A fenced server creates no tokens, so its store may have none that could end the fence.
+    // A server is fenced when another cluster still counts it as a member. It then creates no tokens, so its store may
+    // have none with which an operator could end the fence.
     return rights ?? (this.#server?.fence ? this.#rescuerOf(secret) : null);
   }
 

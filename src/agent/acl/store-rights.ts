@@ -75,7 +75,10 @@ export class StoreRights {
     return rights?.isCurrent === true ? rights : null;
   }
 
-  /** Reads a token's rights from the store and caches them. Null if it is unknown, expired or in doubt. */
+  /**
+   * Reads a token's rights from the store and caches them. Null if the token is unknown or expired, or if this store
+   * cannot be sure that it is still valid.
+   */
   resolve(secret: string): TokenRights | null {
     const { state, watches } = this.#host.server;
     const token = state.aclTokenBySecret(secret).value;

@@ -1,4 +1,5 @@
-// Agents of 0.8.0 make this call before they write autopilot's Enterprise settings, and fail if the leader lacks it.
+// Kept for agents of 0.8.0. They make this call before they write autopilot's Enterprise settings, and fail if the
+// leader lacks it. It only checks the permission.
 import { toWrite } from "../../acl/rights.ts";
 import type { Uint64 } from "../../types/records.ts";
 import type { AgentAction } from "./action.ts";

@@ -1,5 +1,6 @@
-// `?if-notes`: a write that applies only while a check has the notes that the client expects. Instances of a service
-// mark their checks in that way, so that none renews or replaces another's.
+// `?if-notes`: a write that applies only while a check has the notes that the client expects. Two processes may
+// register the same service ID. Each puts a mark of its own in its check's notes, so that neither renews or replaces
+// the other's check.
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import type { ServiceDefinition } from "../../config/definitions/service-definition.ts";

@@ -56,7 +56,10 @@ export const primaryFollowPreview: AgentAction<null, JoinPreview> = {
   run: ({ server: { federation } }) => federation.joinGuard.preview(federation.primary.Datacenter),
 };
 
-/** Accepts that loss. It takes the preview's digest. */
+/**
+ * Accepts the loss that `primaryFollowPreview` has shown, so that this secondary may copy its primary. It takes the
+ * preview's digest.
+ */
 export const primaryFollow: AgentAction<string, JoinPreview> = {
   kind: "action",
   at: "leader",

@@ -10,7 +10,10 @@ import { type AgentAction, LOCAL_READ } from "./action.ts";
 /** Covers a transfer of leadership, so that the other agents stay ready during it. */
 const HOLD_MS = 500;
 const PROBE_MS_MAX = 2000;
-/** The typed client asks each second, and then needs a moment to register elsewhere. */
+/**
+ * An agent does not leave for this long after a probe has asked for notice. The typed client asks each second, and then
+ * needs a moment to register elsewhere.
+ */
 const NOTICE_MS = 2500;
 const PROBE = {
   kind: "action",

@@ -1,4 +1,5 @@
-// Actions that recover from a lost quorum or end a fence. They run on the server that was asked, as no leader exists.
+// Actions that recover from a lost quorum, or that end a fence: the stop that a lone server puts on itself when another
+// cluster still counts it as a member. They run on the server that was asked, as no leader exists.
 import { toRead, toWrite } from "../../acl/rights.ts";
 import type { ServerGroup } from "../../endpoint/server-group.ts";
 import type { RaftMembers } from "../../server/group/operator-raft.ts";

@@ -1,5 +1,6 @@
-// Sets maintenance mode on another agent, which may be compromised and so never gets the request's token. It gets a
-// ticket for this one change. See "Tickets" in ../DESIGN.md.
+// Sets maintenance mode on another agent. That agent may be compromised, so it never gets the request's token. Instead
+// a server authorizes the request, and sends the change with a random ticket. The agent redeems the ticket at that
+// server before it acts. A ticket is good once, for this one change. See "Tickets" in ../DESIGN.md.
 import { type Need, toWrite } from "../../acl/rights.ts";
 import { catalogDeregister, catalogRegister } from "../../endpoint/catalog.ts";
 import { noToken } from "../../endpoint/endpoint.ts";

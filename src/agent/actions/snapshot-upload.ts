@@ -39,13 +39,16 @@ interface Upload {
   timer: Timer | null;
 }
 
-/** A dry run must not end a restore. A further upload replaces the idlest, so abandoned ones block nobody. */
+/**
+ * Several uploads may be open, so that a dry run does not end a restore. A further one replaces the one that has been
+ * idle longest, so abandoned uploads block nobody.
+ */
 const UPLOADS_MAX = 4;
 
 /** Each agent's uploads, by their ids. */
 const uploads = new WeakMap<object, Map<string, Upload>>();
 
-/** A Worker refuses it, and then gets the snapshot in one call. */
+/** Takes one step of an upload. A Worker refuses this action, and is then sent the snapshot in one call. */
 export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
   kind: "action",
   at: "leader",

@@ -64,7 +64,10 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
   },
 };
 
-/** Like `snapshotRestore`, with a say in access. */
+/**
+ * Like `snapshotRestore`, but the caller chooses an `AccessMode`, which decides what becomes of the ACL records, and
+ * may ask for a dry run.
+ */
 export const snapshotRestoreAccess: AgentAction<
   { state: Chunks; access: AccessMode | ""; isDryRun: boolean; isForced?: boolean },
   Restored

@@ -1,4 +1,5 @@
-// Removes a service or a check from an agent whose registrations do not fit in its memory.
+// An agent that sleeps, as on a Worker, loads its services and checks on demand, and they may not fit in its memory.
+// This removes one of them straight from storage, so that an operator can make the rest fit.
 import { type TokenSecret, type Need, toWrite } from "../../acl/rights.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Agent } from "../agent.ts";

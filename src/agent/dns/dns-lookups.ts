@@ -49,7 +49,9 @@ export interface ExtraLookups {
   virtualAddress?(service: string, queries: DnsQueries): Promise<VirtualAddressResult>;
 }
 
-/** The client of one lookup. It cannot say that it has left, so its deadline stands for that. */
+/**
+ * The DNS client of one lookup. It cannot tell us that it has given up, so it counts as gone at the lookup's deadline.
+ */
 class Resolver implements Caller {
   readonly isDns = true;
   readonly deadlineMs: number;

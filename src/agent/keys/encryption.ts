@@ -172,7 +172,10 @@ export class Encryption {
     });
   }
 
-  /** Works also while the keyring is closed. It saves first, since the file counts. @throws OperationalError */
+  /**
+   * Changes the keys, even while `closedBecause` is set. They are saved first, because the next start uses the file.
+   * @throws OperationalError
+   */
   setKeys(to: (keys: readonly string[]) => readonly string[]): Promise<void> {
     const { config, platform, logger } = this.#options;
     const change = this.#changing.then(async () => {

@@ -1,5 +1,7 @@
-// Stops a server that may not talk to other machines (`isLoopbackOnly`) from starting if it needs one. The start and
-// `validate` share this check. It only reads the data directory, so the earlier version can still start there.
+// A server whose ACLs deny by default, but which has neither a gossip key nor mutual TLS, may talk only to agents on
+// loopback (`isLoopbackOnly`). Otherwise anybody could join it and copy its data. This check stops such a server from
+// starting if it needs another machine. The start and `validate` share it. It only reads the data directory, so the
+// earlier version can still start there.
 import type { AgentConfig } from "../../config/config-types.ts";
 import { isCloudEntry } from "../../config/cloud-join.ts";
 import { isLoopbackOnly } from "../../config/exposed-ports.ts";

@@ -261,7 +261,10 @@ export class AntiEntropy {
     return worst;
   }
 
-  /** Takes an instance out of the catalog, which cannot be told that it fails. False if that must be tried again. */
+  /**
+   * ACLs refuse the update of a check that has failed, so the catalog would go on showing its instance as healthy. This
+   * removes the instance from the catalog with the agent token. Returns false if that must be tried again.
+   */
   async #withdraw({ ServiceID: service, CheckID: check }: HealthCheck): Promise<boolean> {
     const { local, tokens, logger } = this.#options;
     for (const record of local.checksOf(service)) record.isDenied = true;

@@ -256,7 +256,7 @@ export function requestFor(
       const denied = service === null ? [] : local.checksOf(ServiceID).filter((each) => each.isDenied === true);
       const token = tokenFor(record, tokens);
       const spare = spareTokens(token, spareHolders(local, record), tokens);
-      // Maintenance that came by a ticket has no token.
+      // Maintenance mode that a server has passed on for a request (actions/remote-maintenance.ts) has no token.
       if (key.id === nodeMaintenanceId && record.spec === null && token !== tokens.agent) spare.push(tokens.agent);
       return registration(identity, nodeInSync, service, [...new Set([record, ...denied])], token, spare);
     }

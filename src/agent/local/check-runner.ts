@@ -81,7 +81,10 @@ export interface CheckRunnerOptions {
 const aliasRetryMs = 1000;
 const aliasRetryMaxMs = 60_000;
 
-/** Even if every check of a full datacenter fails, this much fits in the reserve. */
+/**
+ * While memory is short, outputs are cut to this size. Even if every check of a full datacenter fails, this much fits
+ * in the memory that is held in reserve.
+ */
 const CUT_OUTPUT_BYTES = 128;
 
 /** Replaces the text of a check that an alias may not read. */

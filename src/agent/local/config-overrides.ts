@@ -1,5 +1,6 @@
-// What has become of the configured services and checks since they were configured. On a machine, a removal or a
-// replacement holds until a reload or a restart. A wake-up is neither, so an agent that sleeps keeps one row about it.
+// A service or check from the configuration can be removed or replaced through the API. On a machine, that holds until
+// a reload or a restart. An agent that sleeps, as on a Worker, applies its configuration at every wake-up, which would
+// undo the change. So it keeps one row that lists what was removed.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { StoredTable, TableStorage } from "../../platform.ts";

@@ -1,4 +1,6 @@
-// What keeps an instance's health right when the servers refuse the token that registered it. Pure.
+// The token that registered an instance may have been deleted since, and then the servers refuse the instance's health
+// updates. This file finds other tokens to try, such as those of its TTL heartbeats, and says whether a check has
+// really failed. Pure.
 import type { LocalCheck, LocalService } from "./local-records.ts";
 import type { RemovalToken } from "./pending-removals.ts";
 import { sidecarId } from "./registration.ts";

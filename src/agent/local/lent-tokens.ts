@@ -1,5 +1,7 @@
-// Decides when the agent stores the token of a heartbeat or of a removal. It does so only if its usual token is of no
-// use, so that an admin's secret does not reach the disk without need. See "Tokens of the sync" in ../DESIGN.md.
+// A caller that sends a TTL heartbeat or deregisters something lends its token to the agent, which uses it to update
+// the catalog if the servers refuse the usual token. This file decides when a lent token is also stored. That happens
+// only if the usual token is of no use, so that an admin's secret does not reach the disk without need. See "Tokens of
+// the sync" in ../DESIGN.md.
 import { type Rights, toWrite } from "../../acl/rights.ts";
 import { catalogNodeServices } from "../../endpoint/catalog.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";

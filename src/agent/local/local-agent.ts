@@ -38,7 +38,7 @@ import {
 import { sidecarDefinition, SidecarPorts } from "./sidecar.ts";
 import { replaceStoredTokens } from "./stored-tokens.ts";
 
-/** A longer reason for maintenance counts as growth. */
+/** A reason for maintenance mode that is longer than this may be refused when the memory is full. */
 const REASON_CHARS = 1024;
 /** How long the caller of a change that is already in effect waits for the disk. */
 const SAVE_MS = 30_000;
@@ -78,7 +78,9 @@ export class LocalAgent {
   detour: CheckRunnerOptions["detour"] | null = null;
   /** A feature may set this before the start, to find the target of an alias that the agent does not have. */
   followElsewhere: FollowElsewhere | null = null;
-  /** A feature may set this before the start. */
+  /**
+   * A feature may set this before the start, so that some instances reach the catalog even if ACLs refuse their tokens.
+   */
   ownRight: OwnRight | null = null;
   /** Each is called once a registration from the API is durable. */
   readonly afterRegister: Set<(definition: ServiceDefinition) => void> = new Set();

@@ -30,7 +30,7 @@ export interface LocalCheck {
   /** True while an output change waits for `check_update_interval` before it is synced. */
   deferred: boolean;
   version: number;
-  /** Set once its status is more than the one that it started with. */
+  /** Set once the check has had a real result, so that its status is not just the one that it started with. */
   hasResult?: boolean | undefined;
   /** ACLs have refused its last update, so the catalog may lack it. */
   isDenied?: boolean;

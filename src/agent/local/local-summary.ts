@@ -1,5 +1,6 @@
-// One stored row that tells a waking agent whether it needs its services and checks. Loading them costs in proportion
-// to their number, and most wake-ups are for a key. See "Loading on demand" in ../DESIGN.md.
+// An agent that sleeps, as on a Worker, mostly wakes to serve a KV key. Loading its services and checks costs in
+// proportion to their number, so one stored row tells it whether it needs them. See "Loading on demand" in
+// ../DESIGN.md.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform, StoredTable, TableStorage } from "../../platform.ts";

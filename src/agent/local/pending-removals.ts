@@ -1,4 +1,4 @@
-// The services or checks that the agent no longer has, and that the catalog still must lose.
+// The services or checks that the agent has removed, and that it still has to deregister from the catalog.
 import type { DefinitionSource } from "./registration.ts";
 
 /** A token, or "" for the agent's fallback for that source. */

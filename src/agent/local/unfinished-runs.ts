@@ -1,5 +1,6 @@
-// Remembers the checks whose round has started but which have not run, because the alarm had to end first. If their
-// host is evicted before the next alarm, they would otherwise miss the round, and the same ones each time.
+// On a Worker, checks run in rounds inside an alarm, which may have to end before all of them have run. This file
+// remembers the rest. Otherwise, if the agent were evicted before the next alarm, they would miss the round, and it
+// would be the same checks each time.
 import { text, utf8 } from "../../util/bytes.ts";
 
 /** Where the list is stored. Writing null deletes it. */

@@ -42,7 +42,10 @@ export class ClientCluster {
   readonly remembered: RememberedServers;
   readonly #agent: ClusteredAgent;
   readonly #changed: () => void;
-  /** The advertised ID. It is "" once the wait is over, so that another cluster can get into the pool. */
+  /**
+   * The cluster ID in this agent's member tag. It is "" once the agent has given up waiting for its servers, so that
+   * another cluster can get into the pool.
+   */
   readonly #tag: ClusterId;
   readonly #seeker: ServerSeeker;
   /** The questions in flight, by address. */
@@ -51,7 +54,10 @@ export class ClientCluster {
   readonly #warned = new Set<string>();
   /** When it began to wait for a cluster of which it knows no server. */
   #startedMs: number;
-  /** The gossip address of the rebuilt server that it has followed, until it has met that. */
+  /**
+   * After this agent has moved to a rebuilt cluster: the gossip address of that cluster's server, until it is in the
+   * pool.
+   */
   #successors: readonly string[] = [];
   #absentTimer: Timer | null = null;
   #timer: Timer | null = null;
@@ -169,7 +175,10 @@ export class ClientCluster {
     this.#watchAbsent(0);
   }
 
-  /** A server that returns as another cluster does not get into the pool, so only a question finds it. */
+  /**
+   * A server that has lost its data may return as part of another cluster. The pool refuses it, so this agent finds out
+   * only by asking each absent server for its cluster ID.
+   */
   #watchAbsent(round: number): void {
     const { timers, lan, random } = this.#agent;
     const isAbsent = ({ heardMs, isGone }: RememberedServer): boolean => heardMs < Infinity && !isGone;
@@ -208,7 +217,10 @@ export class ClientCluster {
     for (const { name } of this.#others) lan.gossip?.replaced(name);
   }
 
-  /** After a long partition, a stray server may merely be the first to be reached. */
+  /**
+   * Asks the agent's own servers once more before it changes clusters. After a long partition they may be alive, and
+   * another cluster's server may merely have been reached first.
+   */
   async #changeIfStillSilent(): Promise<void> {
     await Promise.all(this.#asking.values());
     await this.#askWhere(() => true);

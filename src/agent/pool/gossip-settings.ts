@@ -56,7 +56,8 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
     },
     defaultPort: isReachable ? pool.port : SERF_PORT,
     retryJoin: kind === "lan" ? config.retryJoin : config.retryJoinWan,
-    // `init` names only the servers of its day in `retry_join`, and they may all be gone.
+    // `proconsul init` writes into `retry_join` only the servers that existed then, and they may all be gone. So an
+    // agent that it set up rejoins through its saved members even after a leave, unless configured otherwise.
     rejoinAfterLeave: config.rejoinAfterLeave || (config.tls.isManaged && !config.settings.has("rejoin_after_leave")),
   };
 }

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 5000;
 /** Gateways served this path until 0.8.0 removed it. */
 const REMOVED_PATH = "/rpc/1/event";
 
-/** The one message for all of them. */
+/** The error for any agent, witness or Worker from before 0.8.0. */
 export const olderMessage = (who: string): string =>
   `${who} runs a version of Proconsul before 0.8.0, which this version cannot work with: ` +
   "upgrade every agent, witness and Worker to 0.8.0 first, or stop them all and start the new version";

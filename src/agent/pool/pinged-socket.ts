@@ -49,7 +49,10 @@ export class PingedSocket<M> {
     if (!this.#isClosed) this.#socket.send(text);
   }
 
-  /** Calls `answered` once all that was sent before has arrived. A long upload needs that, or it passes for silence. */
+  /**
+   * Sends a ping, and calls `answered` once all that was sent before it has arrived. A long upload must ping as it
+   * goes, or nothing is heard meanwhile and the socket is closed as lost.
+   */
   ping(answered: () => void = () => {}): void {
     this.#pings.push(answered);
     this.send(PING_TEXT);

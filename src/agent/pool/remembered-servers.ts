@@ -124,7 +124,10 @@ export class RememberedServers {
     return this.#agent.config.retryJoin.addresses.map(hideJoinSecrets);
   }
 
-  /** An edit of `retry_join` is a move only if none of its addresses is one that the agent has had. */
+  /**
+   * Whether the operator has moved the agent to another cluster. An edit of `retry_join` counts only if none of its
+   * addresses is one that the agent has used before.
+   */
   #isPointedElsewhere({ datacenter, joins, servers }: Stored): boolean {
     const { config } = this.#agent;
     const full = (address: string): string => withPort(address, config.ports.serfLan);

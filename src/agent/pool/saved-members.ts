@@ -25,7 +25,10 @@ export const SAVED_MEMBERS = { lan: "serf/local.snapshot", wan: "serf/remote.sna
 const WRITE_INTERVAL_MS = 1000;
 /** A larger file is written less often, so that a pool that keeps changing costs at most 32 KB/s. */
 const BYTES_PER_MS = 32;
-/** The pace for all but events. Any live address of a large pool leads back to it, so its list may be old. */
+/**
+ * The slower pace when only members have changed. One live address is enough to rejoin a large pool, so its saved list
+ * may be old.
+ */
 const MEMBER_BYTES_PER_MS = 1;
 
 /** Formats the saved state as text. */

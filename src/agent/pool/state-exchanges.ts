@@ -1,4 +1,5 @@
-// A pool's exchanges of state that are under way. A state may be large, so their time limit counts silence.
+// Tracks the calls in which two members of a pool exchange their whole state, as in a join. A large state may take long
+// over a slow link, so such a call times out only when the peer is silent, and not after a fixed time.
 import type { Timers } from "../../host/timers.ts";
 import type { CallCarrier, CallTracker } from "../../platform.ts";
 import { Link } from "../../rpc/link/link.ts";
@@ -38,7 +39,7 @@ export class StateExchanges {
     return false;
   }
 
-  /** Makes a call with a request of `bytes`, whose peer may be silent for `silenceMs` once it has that. */
+  /** Makes a call whose request has `bytes` bytes. Once the peer has the request, it may be silent for `silenceMs`. */
   async track(
     bytes: number,
     silenceMs: number,

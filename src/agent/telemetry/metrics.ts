@@ -217,7 +217,7 @@ export class Metrics implements Meter {
     }
     const startMs = this.#startMs;
     if (!traitsOf(this.#options.platform).billsRows) return { startMs, gauges: this.readGauges(), series };
-    // The gauges of a stored state read rows, which are billed. So they wait until somebody looks.
+    // On a Worker, reading the gauges reads stored rows, which are billed. So they are read only when somebody asks.
     const read = (): GaugeReading[] => this.readGauges();
     return {
       startMs,

@@ -41,7 +41,7 @@ interface Gateway {
   readonly peer: Peer & { readonly datacenter: string };
   readonly token: string;
   readonly sleeps: boolean;
-  /** It has said that it is a Worker. */
+  /** Its reply to a ping has said that it is a Worker, where requests are billed. */
   isBilled: boolean;
   isOlder: boolean;
   /** Removed or replaced by a reload. The result of its pending ping is ignored. */

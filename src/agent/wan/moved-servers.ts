@@ -5,7 +5,10 @@ import type { MemberView } from "../../gossip/types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { GossipPool } from "../pool/gossip-pool.ts";
 
-/** Longer than the longest suspicion at the default timings. What is still undecided then was a copy of the server. */
+/**
+ * How long a second address is kept: longer than the longest suspicion at the default timings. If the old address is
+ * still alive by then, the server has not moved, and the second address belonged to a copy of it.
+ */
 const KEPT_MS = 300_000;
 
 /** The addresses that the WAN pool has not accepted yet. */

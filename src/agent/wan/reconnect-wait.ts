@@ -1,6 +1,6 @@
-// A deployment closes the sockets over which a Worker calls its machines, and they connect again a moment later.
-// Requests wait for that, but only once for each outage. The Worker loses its memory when it sleeps, so a stored mark
-// says that it has waited already.
+// A Worker calls the servers of other datacenters over WebSockets that those servers have opened. Deploying the Worker
+// closes the sockets, and the servers connect again a moment later. Requests wait for that, but only once for each
+// outage. The Worker loses its memory when it sleeps, so a stored mark says that it has waited already.
 import type { Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
 import { ChangeSignal } from "../../rpc/servers/change-signal.ts";

@@ -66,7 +66,10 @@ const GATEWAY_NODE = "gateway";
 /** One server's connection to other datacenters. */
 export class Wan {
   readonly router: DatacenterRouter;
-  /** Set by a feature, which calls `changed` too. The datacenters that it reaches in its own way. They may sleep. */
+  /**
+   * Further datacenters, which a feature reaches in its own way and which may sleep. The feature sets this, and calls
+   * `changed` when they change.
+   */
   more: () => readonly KnownDatacenter[] = () => [];
   readonly #options: WanOptions;
   /** Null if the WAN pool is disabled. */

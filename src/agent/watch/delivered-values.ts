@@ -11,7 +11,10 @@ const ROW = "delivered";
 /** A hash that stands for a watch or a value. A watch's definition may hold a token. */
 export const digestOf = (json: string): string => sha256(utf8(json)).subarray(0, 16).toHex();
 
-/** One mark for each watch. They share a row, so that the marks of removed watches go with the next write. */
+/**
+ * One mark for each watch: a hash of the last value that it delivered, or the ID of the last event. The marks share a
+ * row, so that those of removed watches go with the next write.
+ */
 export class DeliveredValues {
   readonly #table: StoredTable;
   readonly #names: readonly string[];

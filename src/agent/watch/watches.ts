@@ -61,7 +61,7 @@ export class ConfiguredWatches {
     const { source, logger, timers } = this.#options;
     const { type, handler } = watch;
     if (handler === null) return;
-    // Whoever names a token has chosen what the watch sees.
+    // A watch with its own token gets no warning about hidden results, because its author has chosen what it sees.
     let mayWarn = watch.token === "";
     const changes = changesOf(watchedRead(watch, source, delivered?.get(at)), {
       signal,
