@@ -1,14 +1,19 @@
-// A service whose last instance has failed and then expired is in no list. Without alerts, only the journal knows it.
+// Finds the services that have vanished because they failed. An instance that stops its heartbeats turns critical, and
+// is later deregistered. If it was the last one, its service is in no list of the catalog. Without alerts, only the
+// journal of changes still knows it.
 import { ENDED_CHECK, hasHeartbeats } from "../types/heartbeat-check.ts";
 import { isMaintenanceId } from "../types/maintenance.ts";
 import { type ChangesRow, timeOf } from "./changes.ts";
 
-/** Nothing dismisses such a report, so it must end by itself. */
+/** How long a vanished service is reported. Nothing dismisses such a report, so it must end by itself. */
 const TOLD_MS = 3_600_000;
-/** `DeregisterCriticalServiceAfter` waits for at least a minute. */
+/**
+ * A check that was critical this long before its removal has failed. `DeregisterCriticalServiceAfter` waits for at
+ * least a minute.
+ */
 const FAILED_MS = 50_000;
 
-/** Whether a removed critical check shows a failure. An early removal is somebody's wish, except after a crash. */
+/** Whether a removed critical check shows a failure. An earlier removal counts as deliberate, except after a crash. */
 export const hadFailed = ({ Name }: { Name?: string }, criticalMs: number): boolean =>
   criticalMs >= FAILED_MS || Name === ENDED_CHECK;
 

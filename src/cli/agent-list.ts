@@ -58,7 +58,8 @@ export class AgentList {
     };
     const carry: Carrier["carry"] = (request, ready, ...limit) => {
       let call: Carried | undefined;
-      // An app's calls under "agent/" stay at its first address. A command that fails over may ask any agent.
+      // The client keeps an app's calls under "agent/" at its first address. The empty `onlyAt` lifts that, because a
+      // command that fails over may ask any agent.
       const anywhere = { ...request, options: Object.assign({ onlyAt: "" }, request.options) };
       return {
         reply: steer(request).then(() => {

@@ -40,7 +40,7 @@ const handshakes: readonly [RegExp, string][] = [
 export function errorText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (!(error instanceof ClientError) || error.status !== 0 || error.cause === undefined) return error.message;
-  // It speaks of several addresses, and is worded already.
+  // No address of a list in `-http-addr` has answered. That error names each of them, and is worded already.
   if (error.cause instanceof ClientError && error.cause.cause instanceof AggregateError) return error.cause.message;
   const [, request, url] = /^(\w+ "([^"]*)"): /.exec(error.message) ?? [];
   if (request === undefined || url === undefined) return error.message;

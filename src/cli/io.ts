@@ -187,7 +187,7 @@ export interface OtherPrograms {
 export interface Supervisor {
   /** Calls `ended` if a shell that only waits for this process dies. Returns a function that stops watching. */
   whenShellEnds(ended: () => void): () => void;
-  /** Whether such a shell keeps a container's or a unit's stop signal from having any use. */
+  /** Whether such a shell makes the stop signal of a container or a systemd unit useless. */
   isStuckBehindShell(): boolean;
   /** Opens a TCP connection, and closes it. Rejects if that fails, or `signal` aborts. */
   connect(host: string, port: number, signal: AbortSignal): Promise<void>;

@@ -1,4 +1,5 @@
-// An agent ends a stream of its log or metrics when the stream's token is deleted. After a rotation, it should go on.
+// Keeps a stream of an agent's log or metrics going while its token is rotated. The agent ends the stream when the old
+// token is deleted, but by then the command's token file may hold a new one.
 import { ClientError } from "../client/transport.ts";
 import { type AgentConnection, tokenOf } from "./agent-address-and-token.ts";
 

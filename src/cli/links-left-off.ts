@@ -1,4 +1,5 @@
-// Says what a restored copy does not connect to, and how an operator turns each link on.
+// Restored data may name things outside the cluster: a Worker, another datacenter, a backup archive or client agents.
+// The restored copy connects to none of them. This tells the operator so, and how to turn each connection on.
 import type { OutsideLink } from "../types/restore-access.ts";
 import { printableLine } from "./escape-control-characters.ts";
 

@@ -1,4 +1,5 @@
-// What the commands that restore say about tokens.
+// A restore can bring back deleted tokens, or revoke current ones. For the commands that restore, this asks the
+// datacenter what would happen to its tokens, runs the restore, and puts the outcome into words.
 import type { CommandClient } from "../client/command-client.ts";
 import { ClientError } from "../client/transport.ts";
 import { FrameWriter } from "../codec/snapshot-frame.ts";
@@ -11,11 +12,14 @@ import { printableLine } from "./escape-control-characters.ts";
 import { linksLeftOff } from "./links-left-off.ts";
 import { during, PayloadTransfer } from "./transfer.ts";
 
-/** `open`: there is no access to protect. Otherwise, why the datacenter could not say. */
+/**
+ * Whether a datacenter has tokens that a restore must take care of. "protected": it has. "open": no token is in force.
+ * An error says why the datacenter could not tell.
+ */
 export type Protection = "protected" | "open" | ClientError;
 
 /**
- * Asks with an empty snapshot, so that no large file goes to a version that cannot answer.
+ * Finds that out with the dry run of an empty snapshot, so that no large file goes to a version that cannot answer.
  * @throws CliError if `-access` is set, and would be ignored.
  */
 export async function protectionOf(call: Invocation, { snapshot }: CommandClient): Promise<Protection> {
@@ -67,7 +71,7 @@ export async function restoreFile(
     protection === "protected" || (force && protection === "open")
       ? snapshot.restoreWith(file, { access: accessOf(call), force, signal })
       : { LeftOut: await snapshot.restore(file, { signal }), Access: null };
-  // Buffers may hold the rest of the file already.
+  // An interruption may come too late, because the rest of the file may already be in network buffers.
   call.io.interruptNote?.("Interrupted. The restore may still be applied: check the data before you go on.");
   return during(new PayloadTransfer(call.io, transport, "Restoring", file.length), (transfer) =>
     transfer.send(file.length, restore),

@@ -9,10 +9,13 @@ import { errorText } from "./error-text.ts";
 import { printableLine } from "./escape-control-characters.ts";
 import { hint } from "./shell-hints.ts";
 
-/** The prefixes under two-way rules. */
+/** The key prefixes that are replicated in both directions. */
 export type SharedPrefixes = readonly string[];
 
-/** Warns about the parts of a restore that will not hold, and says what to do. Call it before the question. */
+/**
+ * Warns about the parts of a restore that replication will undo, and says what to do. Call it before the user is asked
+ * to confirm.
+ */
 export async function warnOfReplication(call: Invocation, { operator }: CommandClient): Promise<SharedPrefixes> {
   let links: readonly ReplicationLinkStatus[];
   try {

@@ -16,7 +16,11 @@ export async function readText(call: Invocation, path: string): Promise<string> 
   }
 }
 
-/** Reads a file that holds one secret. An error leaves out a path that may be the secret itself. @throws CliError */
+/**
+ * Reads a file that holds one secret. A user may paste the secret itself in place of the file's name, so an error
+ * leaves out a path that may be one.
+ * @throws CliError
+ */
 export async function readSecret(call: Invocation, path: string): Promise<string> {
   const text = await readText(call, path).catch((error: Error) => {
     throw new CliError(path === "-" ? error.message : withoutOwnSecret(error.message, path, error));

@@ -7,7 +7,10 @@ import type { CliIo } from "./io.ts";
 /** If the file stops giving a token, requests wait this long for its writer or its disk. Then they use the last one. */
 const PATIENCE_MS = 1000;
 const RETRY_MS = 50;
-/** A busy machine delays a read for a second too, so only this much more is worth a warning. */
+/**
+ * A read that hangs for this much longer causes a warning. `PATIENCE_MS` alone does not, because a busy machine delays
+ * a read for a second too.
+ */
 const HUNG_MS = 10_000;
 const ANY_UUID = "00000000-0000-0000-0000-000000000000";
 const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
@@ -95,7 +98,10 @@ export class TokenFile {
     return null;
   }
 
-  /** A chosen secret may have any form, but one that follows a UUID and is the start of a UUID is half written. */
+  /**
+   * False if the file seems to be half written. An operator may choose a secret of any form. But if the last token was
+   * a UUID, and this text is only the start of one, the rest is still to come.
+   */
   #isWhole(found: string): boolean {
     if (!/^[ -~]+$/.test(found)) return false;
     return UUID.test(found) || !UUID.test(this.#token ?? "") || !UUID.test(found + ANY_UUID.slice(found.length));

@@ -1,5 +1,7 @@
-// Much data on its way between a command and its agent. A transfer may take any time while it moves. When it does not,
-// the agent is asked whether it lives, because it may be waiting for a slow link or disk of its own.
+// Watches a large transfer between a command and its agent, such as a snapshot, and shows its progress.
+//
+// A fixed timeout would not fit, so a transfer may take any time while bytes move. When they stop, the agent may only
+// be waiting for a slow link or disk of its own. So it is pinged, and gets much more time if it answers.
 import { reason } from "../client/call-fetch.ts";
 import { MAY_HAVE_HAPPENED } from "../client/exchange.ts";
 import { ClientError, type Transport } from "../client/transport.ts";
@@ -13,11 +15,14 @@ const LOOK_MS = 250;
 const GAP_MS_MAX = 2000;
 /** A silent agent is asked this often whether it lives. */
 const PING_MS = 15_000;
-/** The limit for an agent that does not answer that either. */
+/** A stalled transfer fails after this long if the agent answers no ping either. */
 const DEAD_MS = 60_000;
-/** The limit for one that does. */
+/** A stalled transfer fails after this long even if the agent answers pings. */
 const STUCK_MS = 15 * 60_000;
-/** How much of an upload may wait in sockets, tunnels and proxies, with the pings behind it. */
+/**
+ * How much of an upload may still wait in sockets, tunnels and proxies after it has left. Pings may queue behind it, so
+ * the time limits grow by the time that it may take.
+ */
 const HIDDEN_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The requests that move one payload, one after the other. It shows their progress until `end`. */

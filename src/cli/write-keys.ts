@@ -94,7 +94,8 @@ export class KeyWriter {
   #batchAt(at: number): NewKey[] {
     const next = this.#keys.slice(at, at + this.#batchKeys);
     let bytes = 0;
-    // A transaction whose reply was lost may still land later, so it has no value that the list replaces.
+    // A transaction whose reply was lost may still be applied later. If the list has a key twice, that could bring the
+    // earlier value back, so such an entry is never part of a transaction.
     const end = next.findIndex(
       (entry) =>
         (bytes += bytesOf([entry])) > BATCH_BYTES || ODD_KEY.test(entry.key) || this.#last.get(entry.key) !== entry,

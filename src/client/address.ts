@@ -12,8 +12,9 @@ const setting = (variable: string): string | false | undefined =>
   runtime.process?.env?.[variable];
 
 /**
- * Returns an address with its scheme, and without a slash at the end. CONSUL_HTTP_SSL belongs to CONSUL_HTTP_ADDR, so
- * an app that passes on only the address must not send its token in plain text.
+ * Returns an address with its scheme, and without a slash at the end. An app may pass the value of CONSUL_HTTP_ADDR and
+ * overlook CONSUL_HTTP_SSL. For that address the variable is obeyed anyway, so that the token is not sent in plain
+ * text.
  */
 export function urlOf(address: string): string {
   const isTls = address === setting("CONSUL_HTTP_ADDR") && /^(1|t|true)$/i.test(setting("CONSUL_HTTP_SSL") || "");

@@ -34,7 +34,7 @@ To count within a minute from the first time:
     const options = { by: stepOf(call.flags.string("by", "1")), ttlMs: ttlMsOf(call.flags) };
     const { kv } = await call.client();
     const { value } = await kv.increment(key, options).catch((cause: ClientError) => {
-      // The client's own advice is for programs.
+      // Against Consul, the client's error advises a programmer. Replace it with advice for the command line.
       if (cause.status !== NOT_IMPLEMENTED || cause.cause === undefined) throw cause;
       const advice = 'count with "kv get -detailed" and "kv put -cas"';
       throw new CliError(`Error! The agent is Consul, which has no increment: ${advice}`, { cause });

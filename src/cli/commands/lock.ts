@@ -139,7 +139,8 @@ async function runChild(
   const over = AbortSignal.any([held.lost, stop]);
   try {
     const early = await Promise.race([child.exit, aborted(over)]);
-    // A command that exits may leave a daemon on purpose. A shell that is killed leaves its job without the lock.
+    // A command that exits by itself may leave a daemon on purpose, which is spared. But if a signal has killed the
+    // shell, its job would run on without the lock, so that job is stopped.
     if (over.aborted || (early?.code === null && child.running().length > 0)) {
       call.warn(`${stop.aborted ? "Shutdown triggered" : over.aborted ? "Lock lost" : "Handler died"}, killing child`);
       await stopChild(io, child, "SIGTERM", KILL_AFTER_MS, () =>

@@ -16,9 +16,12 @@ import { errorText } from "../error-text.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "given to the handler as ExpiresAt" }>;
 
-/** The types whose data each agent keeps for itself. */
+/** The watch types whose data each agent keeps for itself, so they cannot fail over to another. */
 const AT_AGENT = ["agent_service", "connect_leaf", "event"];
-/** A blocking query leaves a silent agent only after its wait. */
+/**
+ * The wait of each blocking query if `-http-addr` is a list. It is short, because such a query fails over from a silent
+ * agent only after its wait.
+ */
 const FAILOVER_WAIT = "15s";
 
 export const watch: CliCommand = {

@@ -34,7 +34,8 @@ export interface AgentArea {
 
 /**
  * Creates the agent methods.
- * @param urls the IDs that were registered as URLs. An agent must not call them unknown without asking the servers.
+ * @param urls the IDs of the services that were registered as URLs. The servers keep those, so an agent must ask them
+ * before it calls such an ID unknown.
  */
 export function agentArea(transport: Transport, urls?: Set<string>): AgentArea {
   const put = (

@@ -99,7 +99,8 @@ async function readRules(call: Invocation): Promise<string | undefined> {
   const given = call.flags.string("rules");
   const rules = await dataFlag(call, "rules");
   const hint = await missingAtHint(call, given);
-  // Rules have braces, "=" or "#", so a bare file name is never valid.
+  // A user may have written `-rules app.hcl` and forgotten the "@". Rules have braces, "=" or "#", so a bare file name
+  // is never valid.
   if (hint !== "" && !/[=#]|^\s*\/[/*]/.test(given)) throw new CliError(`-rules takes the rules themselves.${hint}`);
   if (rules !== undefined && rules !== given && rules.trim() === "")
     call.warn(`Warning: ${given === "-" ? "standard input" : given.slice(1)} is empty, so the policy has no rules.`);

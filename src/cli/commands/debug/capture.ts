@@ -23,7 +23,7 @@ const STATE = {
 };
 /** How long requests may continue after the duration. It is longer than a server waits for a leader by default. */
 const GRACE_MS = 15_000;
-/** The archive is built in memory. */
+/** The most that is kept of the log, or of the metrics. There is a limit because the archive is built in memory. */
 const STREAM_BYTES_MAX = 128 * 1024 * 1024;
 
 /** A time for a file name, such as `2026-01-02T15-04-05Z`. */
