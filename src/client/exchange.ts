@@ -155,7 +155,10 @@ export class Exchange {
     return reply;
   }
 
-  /** The attempts of a call share its limit on silence. Only an answer that is arriving extends that. */
+  /**
+   * Sends one attempt of a call that fails over. All its attempts share one limit on silence, which only an answer that
+   * is arriving extends.
+   */
   #oneOfSeveral(url: string, init: RequestInit, onProgress?: () => void): Promise<Received> {
     return this.#fetch(url, init, new SilenceLimit(Infinity, undefined, undefined, false), () => {
       if (!onProgress || init.signal?.aborted) return;

@@ -1,5 +1,10 @@
 // While a process is frozen, a NAT may forget its connections, and a request on one of them gets no answer. Node drops
-// an idle connection after seconds, but Bun and Deno keep it for minutes. So after a pause, requests avoid their pools.
+// an idle connection after seconds, but Bun and Deno keep it for minutes. So if no request has gone to an agent for
+// `POOL_IDLE_MS`, the next ones avoid the connections in the runtime's pool.
+//
+// Renewals are the requests that keep a session or a registration alive, or end it. They are often further apart than
+// that, and each would need a new connection. So they have a pool of their own, which stays trusted for up to
+// `BALANCER_MS` after a renewal, as long as a timer shows that the process has not been frozen.
 import { callFetch, isRuntimeFetch } from "./call-fetch.ts";
 import { firstSetTimeout, systemClock, unrefTimer } from "./clock.ts";
 import { agentOptions, type UndiciDispatcher, globalDispatcher } from "./dispatcher.ts";
@@ -74,7 +79,9 @@ function keepGood(pool: Pool): void {
 
 /**
  * Node closes idle connections with timers, which a freeze may keep from starting. So after a pause, requests get a new
- * copy of the program's dispatcher. Renewals always have one. With a proxy or a mock, the timers at least run first.
+ * copy of the program's dispatcher, which has no connections yet. Renewals always use a copy, which keeps idle ones for
+ * longer. A proxy's or a mock's dispatcher cannot be copied. A request then waits a moment, so that Node's overdue
+ * timers can at least close their connections first.
  */
 function nodePool(_address: string, _use: Use, isRenewal: boolean): Pool {
   let timersDue: Promise<void> | undefined;
@@ -116,7 +123,10 @@ function denoPool(): Pool {
 
 /** Bun cannot close its pool. Requests bypass it until reads in the background have used up its connections. */
 function bunPool(address: string, use: Use): Pool {
-  /** Set while it is bypassed. */
+  /**
+   * Set while the pool is bypassed. After `POOL_AVOIDED_MAX` requests have avoided it, a round of reads closes its
+   * connections. If a read fails, another round follows later, up to `POOL_ROUNDS_MAX` in all.
+   */
   let doubt: { avoided: number; rounds: number } | undefined;
 
   const closeOne = async (given: RequestInit["headers"]): Promise<unknown> => {

@@ -15,13 +15,16 @@ export const SILENCE_PARTS = 4;
 export const ROTATIONS_MAX = 8;
 /** An upload gets the time that it takes at this speed on top. */
 export const UPLOAD_BYTES_PER_MS = 4;
-/** After this long without a request, a NAT may have forgotten the connections in the pool. Node's time too. */
+/**
+ * After this long without a request, a NAT may have forgotten the connections in the pool. Node also closes an idle
+ * connection after this time.
+ */
 export const POOL_IDLE_MS = 4_000;
 /** Less than the minute after which load balancers close an idle connection, or repeat a silent request. */
 export const BALANCER_MS = 50_000;
-/** On Bun, that pool is emptied once this many requests have avoided it. */
+/** On Bun, a pool of connections from before a pause is emptied once this many requests have avoided it. */
 export const POOL_AVOIDED_MAX = 4;
-/** That takes at most this many rounds, so that a slow agent gets its pool back. */
+/** Emptying it takes at most this many rounds, so that a slow agent gets its pool back. */
 export const POOL_ROUNDS_MAX = 3;
 
 /** How many requests of each kind a process sends to one agent at a time. */

@@ -1,4 +1,5 @@
-// Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
+// Finds out why an agent has no leader, or cannot work with a server. One such cause, like a wrong clock, makes many of
+// doctor's checks fail. They are folded into the cause, so that the operator reads it only once.
 import { describeEmptied, type EmptiedVoters, endsQuorum } from "../types/emptied-voters.ts";
 import type { Meaning } from "../types/error-phrases.ts";
 import { forShell } from "../util/shell-word.ts";
@@ -40,7 +41,8 @@ export const isLeaderless = ({ agent, group }: Facts): boolean =>
 
 function faultOf(server: ServerProbe, agent: AgentFacts): Fault | "blocked" | "" {
   const fault = ORDER.find((each) => has(server, each));
-  // The servers of `init` sign their own certificates, so only a clock makes one seem expired.
+  // A server that `init` has set up signs new certificates for itself, so it never runs out of valid ones. If one seems
+  // expired, a clock is wrong.
   const isExpiry = server.Ports.some(({ Detail }) => Detail.includes("HAS_EXPIRED"));
   if (agent.Managed && isExpiry && (fault === "expired" || agent.Server)) return "clock";
   if (fault !== undefined) return fault;
@@ -60,7 +62,8 @@ export function firstCauses(facts: Facts): Cause[] {
     if (!isLost || (!(agent instanceof Unknown) && agent.OnWorkers)) return [];
     const Remedy = "Start every server that is off, and check the network between them.";
     const { members } = facts;
-    // Consul has neither of the commands.
+    // Some members are Consul. It has neither `systemctl start proconsul` nor `proconsul operator raft recover`, so the
+    // finding names no command.
     if (!(members instanceof Unknown) && members.alive.some(({ build }) => !build.includes(":proconsul-")))
       return [critical("quorum", "The agent reaches no leader.", Remedy)];
     return [{ ...critical("quorum", "The agent reaches no leader.", Remedy, START), Otherwise: recovery(null) }];
@@ -160,6 +163,7 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
         `${Node} knows a leader, but has not caught up with it.`,
         "That takes a while after a start. If it lasts, read its log and the leader's.",
       );
+    // A stray is a voter that answers for another cluster, as when it has lost its disk and bootstrapped anew.
     const strays = Servers.filter(
       ({ Voter, Ports }) => Voter && agent.Strays?.some(({ Address }) => Address === Ports[0]?.Address),
     );

@@ -51,7 +51,10 @@ export class ConnectionBudget {
     this.#ignoresDistance = isLocal;
   }
 
-  /** Learns the agent's distance. One that has been full gets further connections only for renewals. */
+  /**
+   * Learns the agent's distance from its fastest reply: a distant agent gets more connections. One that has ever been
+   * full, and has refused a connection with 429, gets the further ones only for renewals.
+   */
   noteReply(tookMs: number, isFull: boolean): void {
     this.#replies++;
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
@@ -61,7 +64,7 @@ export class ConnectionBudget {
   }
 
   #sizeOf(name: LaneName): number {
-    // Renewals are as many as the program has locks, and lose them if they are late.
+    // A program sends as many renewals as it has locks, and a late one loses its lock. So this lane always grows.
     const grows = name === "renewals" || (name === "calls" && !this.#ignoresDistance);
     if (!grows || this.#replies < DISTANCE_REPLIES) return LANE_SIZES[name];
     // By Little's law, the requests in flight are their rate times the time that each takes.
@@ -69,7 +72,10 @@ export class ConnectionBudget {
     return Math.min(Math.max(LANE_SIZES[name], needed), DISTANT_CALLS_MAX);
   }
 
-  /** @param apart separates work that may be slow on its own, such as that for one datacenter */
+  /**
+   * Returns the lane for a kind of work.
+   * @param apart gives a separate lane to work that may be slow on its own, such as that for one datacenter
+   */
   lane(name: LaneName, apart: string, size?: number): RequestLane {
     const lanes = this.#lanes;
     const key = `${name} ${size} ${apart}`;

@@ -1,4 +1,5 @@
-// A number of connections, and the queue of the requests that wait for one. It has no timer of its own.
+// A lane is a number of connections for one kind of work, and the queue of the requests that wait for one. It has a
+// line for each answerer, which is the party that must answer, such as the leader or any server. It has no timer.
 import type { Received } from "../received.ts";
 import { OVERTAKES_MAX } from "../retries-and-timeouts.ts";
 import { type Answerer, AnswererLine, type Turn } from "./line.ts";
@@ -88,7 +89,10 @@ export class RequestLane {
     return Math.max(...Array.from(this.#lines.values(), ({ answeredAt }) => answeredAt));
   }
 
-  /** If a request's refusal speaks for its whole line, those who wait there get it in place of their turn. */
+  /**
+   * Passes one request's refusal, such as "no leader", to all who wait in its line, in place of their turn. It does so
+   * only if the line has stalled, and no later request has had an answer.
+   */
   turnAway(refused: Turn, refusal: Received): void {
     const { line } = refused;
     if (!line.isStalled(this.#now()) || line.isOvertaken(refused)) return;

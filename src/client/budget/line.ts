@@ -1,4 +1,5 @@
-// The requests of one lane that need the same party's answer: those that run, and those that wait.
+// A line holds the requests of one lane that need the same party's answer: those that run, and those that wait. If the
+// leader is lost, writes stall but stale reads do not. Separate lines let the lane tell the two apart.
 import type { Received } from "../received.ts";
 import { STALL_MS } from "../retries-and-timeouts.ts";
 

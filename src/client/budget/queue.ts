@@ -8,7 +8,10 @@ import { budgetOf, type ConnectionBudget, type InLane } from "./budget.ts";
 import type { Answerer } from "./line.ts";
 import { QueuedRequest } from "./queued-request.ts";
 
-/** A program's own renewals and heartbeats pass its other calls, but a flood of them must not delay the client's. */
+/**
+ * Renewals and heartbeats that the program sends itself. They go in the "background" lane, so they pass its other
+ * calls, and a flood of them cannot delay the renewals that the client sends for locks and registrations.
+ */
 const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 const FOR_AGENT = /^(agent\/|event\/list$)/;
 const FOR_ANY_SERVER = /^(status\/|(catalog|coordinate)\/datacenters$)/;

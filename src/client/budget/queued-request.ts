@@ -19,12 +19,12 @@ import type { Answerer, Turn } from "./line.ts";
 export interface Queueing {
   readonly budget: ConnectionBudget;
   readonly lane: LaneName;
-  /** See `ConnectionBudget.lane`. */
+  /** Requests that differ in this get separate lanes, such as those for different datacenters. */
   readonly apart: string;
   /** The program's own size for each lane. */
   readonly size: number | undefined;
   readonly answerer: Answerer;
-  /** See `Turn.keepsOrder`. */
+  /** Whether later requests must not overtake it. */
   readonly keepsOrder: boolean;
   /** It may go on to the primary datacenter, so its "no leader" says nothing about the calls behind it. */
   readonly isForPrimary: boolean;
@@ -33,7 +33,7 @@ export interface Queueing {
   readonly sleep: Sleep | undefined;
   readonly random: (() => number) | undefined;
   readonly isRepeatable: boolean;
-  /** See `ClientRequest.outcomes`. */
+  /** The error statuses that are normal answers to this request. */
   readonly outcomes: readonly number[] | undefined;
 }
 
@@ -59,7 +59,8 @@ export class QueuedRequest implements Queued {
     this.#isOver = true;
     for (const [lane, turn] of this.#places) {
       const leave = (): void => lane.leave(turn, isAborted);
-      // Deadlines that began together end together. Each request would open a connection just before its own abort.
+      // Calls that began together time out together. If an aborted one freed its turn at once, each that waits would
+      // open a connection just before its own abort. So the turn is freed a little later.
       if (isAborted && !turn.queued && lane.waiting) startTimer(this.#how.sleep, CLOSING_MS, leave);
       else leave();
     }
@@ -98,7 +99,10 @@ export class QueuedRequest implements Queued {
     } else if (!isForPrimary && lacksLeader(reply.text)) lane.turnAway(turn, { ...reply, isBorrowed: true });
   }
 
-  /** Its turn may be minutes away. It polls meanwhile, so that it sees a change and ends on time. */
+  /**
+   * Sends a blocking query. Others hold their connections for long, so its turn may be minutes away. It polls
+   * meanwhile, so that it sees a change and ends on time.
+   */
   async #block(url: string, waitMs: number, attempt: Attempt): Promise<Received> {
     const { budget } = this.#how;
     // These are meant to go unanswered, so their silence says nothing about who answers. They all share one line.
@@ -119,7 +123,8 @@ export class QueuedRequest implements Queued {
   }
 
   /**
-   * Other processes may have filled the agent. The request keeps its turn while it pauses, to relieve it.
+   * Sends the request, and repeats it while the agent refuses it with 429 because other processes have used up its
+   * connections. The request keeps its turn during the pauses, which relieves the agent.
    * @param pausedMs how long it has waited in vain already
    */
   async #insist(url: string, attempt: Attempt, pausedMs: number): Promise<Received> {

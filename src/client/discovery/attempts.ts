@@ -58,7 +58,10 @@ export interface Rules {
   moveOn(pool: Pool, leftMs: number): Promise<Pool>;
 }
 
-/** Starts a visit. @param isSafe whether the request may arrive twice */
+/**
+ * Starts the record of which instances a request has tried.
+ * @param isSafe whether the request may arrive twice
+ */
 export const visitOf = (isSafe: boolean, body: unknown, retries: number | undefined): Visit => ({
   tried: new Set(),
   survives: (failure) => (isSafe || failure === "not-sent") && !isStream(body) && retries !== 0,
@@ -132,7 +135,8 @@ export async function sendToPool(
     }
     if (!next && mayGoOn(count ?? retries ?? RETRIES) && !isStream(init.body) && rules.isRetried(response ?? failure)) {
       next = choose();
-      // The budget is against overload. A killed instance breaks all its connections at once, and that is none.
+      // The retry budget guards against overload. A killed instance breaks all its connections at once, which is no
+      // overload, so those retries cost nothing.
       const isFree = failure === "not-sent" || (!response && !isLate && !pool.loads.isFailing(next));
       if (!isFree) {
         if (pool.budget < 1) next = undefined;

@@ -34,10 +34,13 @@ export interface Visit {
   survives(failure: Failure): boolean;
 }
 
-/** A deployment may give an instance another address under the same key. */
+/**
+ * An instance's key together with its address. A deployment may move an instance under the same key, and what was
+ * learnt about the old address then does not apply.
+ */
 export const placeOf = ({ key, url }: Instance): string => key + url;
 
-/** Shared by all callers who ask the same question. */
+/** The instances of a service. All callers who ask for it with the same options share one pool. */
 export interface Pool {
   readonly feed: ReplicaFeedCore<ServiceEntry[]>;
   readonly loads: Balancer;

@@ -29,7 +29,10 @@ export async function bytesOf(message: Pick<Request, "arrayBuffer">): Promise<Ar
   return bytes.byteLength ? bytes : null;
 }
 
-/** A `Request` that a program makes declares no length, and some hosts give a stream to one that has no body. */
+/**
+ * Reads the start of a body of unknown length, to learn whether it is small enough to keep. A `Request` that a program
+ * makes declares no length, and some hosts give a stream even to one that has no body.
+ */
 async function readAhead(body: ReadableStream<Uint8Array>, sleep: Sleep): Promise<BodyInit | null> {
   const reader = body.getReader();
   const pieces: Uint8Array[] = [];

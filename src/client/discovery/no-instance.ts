@@ -70,7 +70,8 @@ export function explainer(
     const [tagged, all, isHidden] = await list();
     if (isHidden && !tagged.length) return NO_RIGHTS;
     if (!all) {
-      // A client without a token is not told of hidden rows, but it is refused this entry.
+      // ACLs may hide the service, and a client without a token is not told of hidden rows. But this read then fails
+      // with 403, which shows that it lacks the rights.
       if (why !== NOT_REGISTERED) await feed.ask(`config/service-defaults/${segment(name)}`, { signal });
       return NOT_REGISTERED;
     }

@@ -1,5 +1,7 @@
-// What a process knows about its addresses: which one it uses, and which cluster they belong to. At the edge this is
-// only data, because one request must not touch the promises or signals of another.
+// What a process knows about the `addresses` of a client: which one it uses, and which cluster they belong to. The
+// first cluster that answers is pinned, so that a failover does not land in another one by mistake.
+//
+// At the edge this is only data, because one request must not touch the promises or signals of another.
 import { CLUSTER_HEADER, CLUSTER_WAIT_MS, IN_MEMORY_HEADER } from "../../types/cluster-pin.ts";
 import { type Clock, isEdgeRuntime, type Sleep, startTimer } from "../clock.ts";
 import { HEDGE_MS, OWED_MS } from "../retries-and-timeouts.ts";
@@ -11,7 +13,7 @@ export class Address {
   /** With its scheme, and without a slash at the end. */
   readonly url: string;
   readonly isForeign: ForeignReplyTest = foreignReplyTest();
-  /** For each datacenter, until when writes go without a key. */
+  /** For each datacenter, until when writes go without an idempotency key. */
   readonly keylessUntil: Map<string, number> = new Map();
   /** The cluster that it named last. */
   cluster = "";
@@ -27,7 +29,7 @@ export class Address {
     this.url = url;
   }
 
-  /** Whether a write should try the strict form here. */
+  /** Whether a write should carry an idempotency key here. It would be in the strict form, below `/v1/once/`. */
   takesKeys(datacenter: string, nowMs: number): boolean {
     // Consul fails its CORS preflight, and a page cannot tell that from a lost reply.
     if (!this.cluster && isCrossOrigin(this.url)) return false;
@@ -46,7 +48,7 @@ export class AddressList {
   #isInMemory = false;
   /** The first failure since its last reply. Time without calls says nothing about it. */
   #missedSince: number | undefined;
-  /** Another cluster, after whose reply the pinned one has answered at the same address. */
+  /** Another cluster that has answered at an address before the pinned one did, so they may share a load balancer. */
   #foreignCluster = "";
   readonly #clock: Clock;
   /** Chosen at the first call, because a Worker has no random numbers before that. */

@@ -1,5 +1,9 @@
-// The attempts of one call. One rule keeps a write from happening twice: while an attempt may have written, the call
-// sends only the same key, and believes only the store's answer for that key.
+// The attempts of one call, in a client with `addresses`. After a failure it tries the next address. After a silence it
+// does so too, but lets the first attempt run on.
+//
+// A write is in doubt while an attempt runs, and after one that may have written. One rule keeps it from happening
+// twice: while in doubt, the call sends only the same idempotency key, and believes only the store's answer for that
+// key.
 import { withWait } from "../budget/queued-request.ts";
 import { isStream } from "../call-fetch.ts";
 import { type Clock, either, isEdgeRuntime, type Sleep, startTimer, TimeoutError } from "../clock.ts";
@@ -259,7 +263,10 @@ export class FailoverCall implements Carried {
     this.#send(address);
   }
 
-  /** A write in doubt must keep its start, which every address would refuse. */
+  /**
+   * The store has refused the write's start time, which is sent with its key, as too far from its own clock. A write in
+   * doubt must keep that time, so every address would refuse it.
+   */
   #expire(attempt: Attempt): void {
     const { slots, clock } = this.#plan;
     const fail = (): void => {
@@ -362,7 +369,8 @@ export class FailoverCall implements Carried {
     if (this.#tried.length >= Math.max(2, all.length)) return;
     if (attempt.form !== "read") {
       const { url, repliedAt, cluster } = attempt.address;
-      // Consul could never settle the doubt.
+      // An address that names no cluster is Consul. It takes no keys, so no repeat could tell whether this attempt has
+      // written.
       if (repliedAt && !cluster) return;
       this.#doubt = { kind: "down", mayHaveWritten: true, error: new TimeoutError("no answer"), address: url };
     }

@@ -1,4 +1,5 @@
-// Gets rid of connections that have died without a word.
+// Gets rid of dead connections: pooled ones that a NAT has silently forgotten, and streams at an address that the
+// client has left.
 import { type Clock, isEdgeRuntime } from "../clock.ts";
 import { MOVED } from "../outage.ts";
 import type { Ready } from "../received.ts";

@@ -1,4 +1,5 @@
-// The layer of a client that has `addresses` (docs/failover.md).
+// The failover layer, for a client that has `addresses` (docs/failover.md). It makes a `FailoverCall` of each request.
+// It also looks for a server with a leader, if the one in use has lost its own.
 import type { InLane } from "../budget/budget.ts";
 import { answererOf } from "../budget/queue.ts";
 import { type Clock, isEdgeRuntime, systemClock } from "../clock.ts";
@@ -71,14 +72,15 @@ export function failoverOf(options: Options): Failover | undefined {
         (address) => list.escapeTo(address),
         () => {},
       );
-      // There, the search would end with the request that began it.
+      // At the edge, the search would end with the request that began it, so that request waits.
       if (isEdge) await search;
     },
     carry(request, ready, silenceMs, sleep) {
       const {
         datacenter = options.datacenter ?? "",
         lane,
-        // Every process must mean the same agent by these, and a `leave` must not go on to the next.
+        // Requests under "agent/" go to the first address. Every process must mean the same agent by them, and a
+        // `leave` must not go on to the next.
         onlyAt = request.path.startsWith("agent/") ? addresses[0] : undefined,
       }: InLane & { datacenter?: string; onlyAt?: string } = request.options ?? {};
       return new FailoverCall({

@@ -1,5 +1,8 @@
 // A client with `address` sends a write once, but a proxy or a browser may repeat it. So a write that is not safe to
 // repeat gets an idempotency key, in a form that cannot make it fail. See "One address" in ../DESIGN.md.
+//
+// There are two forms. A key in the `Idempotency-Key` header does no harm where it is not known. The strict form, below
+// `/v1/once/`, costs the servers less and protects for longer, but Consul or a proxy may refuse that path.
 import { isRuntimeFetch, isStream, wasUnsent } from "../call-fetch.ts";
 import { type Clock, systemClock } from "../clock.ts";
 import type { ExchangeOwner } from "../exchange.ts";
@@ -93,7 +96,8 @@ class OneAddress {
         });
     };
     if (headers.has(KEY_HEADER)) return send(url);
-    // A start may expire during a long upload. A page has no other form.
+    // The strict form carries the write's start time, which may be too old after a long upload. A page of another
+    // origin has no other form.
     const { length = init.body ? Infinity : 0 } = Object(init.body) as { length?: number };
     if (isPage ? !isStream(init.body) : length <= STRICT_BYTES_MAX) {
       if (!this.#takesStrict && this.#clock.now() >= this.#askAt && this.#needsStrict(limitMs, isPage))

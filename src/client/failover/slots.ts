@@ -1,5 +1,8 @@
-// Idempotency keys in the strict form. A key is a slot, as in NFSv4.1 (RFC 8881, 2.10.6): the next write in it releases
-// the last result, so the store keeps one for each call in flight, however many calls there are.
+// Idempotency keys in the strict form, in which a write goes to `/v1/once/` with a key, a sequence number and its start
+// time. A key is a slot that is reused, as in NFSv4.1 (RFC 8881, 2.10.6): the next write in it releases the last
+// result, so the store keeps one for each call in flight, however many calls there are.
+//
+// The store refuses a start time that does not fit its own clock, so this also learns that clock from the replies.
 import type { Clock } from "../clock.ts";
 import { SKEW_MS, SLOT_IDLE_MS } from "../retries-and-timeouts.ts";
 import { VERDICT_HEADER } from "./verdict.ts";
@@ -54,7 +57,7 @@ export class Slots {
     if (said === "expired") {
       const storeMs = Number(headers.get("X-Proconsul-Time"));
       if (storeMs) this.#offsetMs = storeMs - wallMs;
-      // A clone may be using them too.
+      // The free slots are dropped, because a clone of this process may be using them too.
       this.#free.length = 0;
     }
     this.#isTested ||= said === "expired" || said === "honoured";

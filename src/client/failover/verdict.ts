@@ -6,7 +6,10 @@ import { codeOf, isOutage, isUnknown, mayHaveWritten, reachedNoLeader } from "..
 import type { Received } from "../received.ts";
 import type { ClientRequest } from "../transport.ts";
 
-/** A "read" may be repeated as it is, a "keyed" write with its key, and a "plain" one only if it did nothing. */
+/**
+ * A "read" may be repeated as it is, a "keyed" write with its idempotency key, and a "plain" write only if its attempt
+ * certainly did nothing.
+ */
 export type RequestKind = "read" | "keyed" | "plain";
 
 const TAKES_KEY = /^(DELETE kv\/|PUT (kv\/|txn$|session\/(create$|destroy\/)|catalog\/(de)?register$))/;

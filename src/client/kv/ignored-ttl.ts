@@ -1,4 +1,5 @@
-// Refuses a TTL that untyped code gives as it would to another store. Units differ, so its meaning is not guessed.
+// Untyped code may ask for a TTL as it would of another store, with an option such as `ttl`. That would be ignored, and
+// the key would last for ever, so it is refused. Units differ between stores, so its meaning is not guessed.
 import { isTtlName } from "../../util/ttl-names.ts";
 import { ClientError } from "../transport.ts";
 

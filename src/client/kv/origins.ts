@@ -1,4 +1,6 @@
-// Finds out where the parts of a schema's output were stored, and puts what the output lacks back into a changed value.
+// An `update` through `json(schema)` gives the program's function what the schema has parsed. That may lack stored
+// fields, such as those that the schema does not know, and writing it back would lose them. So this notes each part's
+// origin, which is where it was stored, and puts what the parsed value lacks back into the changed one.
 import { parseJson, stringifyJson } from "../json.ts";
 import { type FieldRecord, fieldOf, isRecord, isSameForm, partAt, print } from "./compare.ts";
 
@@ -6,7 +8,7 @@ import { type FieldRecord, fieldOf, isRecord, isSameForm, partAt, print } from "
 export interface PartOrigin {
   /** Its JSON in the store. Undefined if the schema added it, as with a default. */
   readonly stored?: unknown;
-  /** See `print`. */
+  /** Its parsed form, as a text that is the same for equal values. */
   readonly printed?: string;
   /** Its fields or items, if it has the same form as in the store. */
   readonly parts?: ReadonlyMap<string, PartOrigin>;
@@ -50,7 +52,8 @@ export function originsOf(text: string, value: unknown, read: (text: string) => 
   };
   const root = originOf(parseJson(text), value, []);
   if (lossy.length) {
-    // A part that reads the same when it is nonsense was invalid, and the schema has repaired it, as with `catch`.
+    // Put nonsense in place of each such part, and parse again. If it reads the same, the stored part was invalid, and
+    // the schema has repaired it, as with `catch`. That is no loss.
     const probe = { top: parseJson(text) };
     for (const [, path] of lossy) {
       const names = ["top", ...path];

@@ -1,6 +1,9 @@
-// Writes the result of an `update` through `json(schema)`: the function's result, plus the fields that the schema
-// stripped. If the schema cannot read its own output, what the function left alone stays as stored instead.
-// Plain `json()` takes the same way if the value has an integer that parsing would round.
+// Writes the result of an `update` through `json(schema)`. A schema may strip or convert stored fields, and cannot be
+// run backwards, so simply encoding the result could lose data.
+//
+// It writes the function's result, plus the fields that the schema stripped. If the schema cannot read its own output,
+// what the function left alone stays as stored instead. Plain `json()` takes the same way if the value has an integer
+// that parsing would round.
 import { parseJson, stringifyJson } from "../json.ts";
 import { type Codec, json } from "./codec.ts";
 import { type FieldRecord, fieldOf, isSameForm, partAt, print } from "./compare.ts";

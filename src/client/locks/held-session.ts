@@ -61,7 +61,10 @@ async function create(
   }
 }
 
-/** Like `create`. Consul refuses a short TTL, but makes an ordinary session with a longer one. */
+/**
+ * Like `create`, for the strict TTL that `takeoverMs` asks for. Consul lacks those: it refuses a short TTL, but
+ * silently makes an ordinary session with a longer one. So this renews at once, and looks for the field in the reply.
+ */
 async function createStrict(...args: Parameters<typeof create>): Promise<string> {
   const [sessions, , sleep, stop, limitMs] = args;
   const unsupported = (): Error => new ClientError(400, NOT_STRICT, NOT_STRICT);

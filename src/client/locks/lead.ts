@@ -45,7 +45,8 @@ export async function lead(
     const since = now();
     let pauseMs = 0;
     const ended = new AbortController();
-    // Asking `lost` reads the clock. Work that blocks the thread for a whole TTL would then be repeated for ever.
+    // This is set by the abort event, and not by asking `lost` after the work, which would read the clock. Work that
+    // blocks the thread for a whole TTL would then always count as interrupted, and be repeated for ever.
     let wasInterrupted = false;
     const onLost = (): void => {
       wasInterrupted = true;
@@ -65,7 +66,8 @@ export async function lead(
       }
     } finally {
       ended.abort();
-      // A datacenter that restarts gives the old session a whole new TTL. Nobody would lead for that long.
+      // Keep trying to release through an outage. A datacenter that restarts gives the old session a whole new TTL, and
+      // nobody would lead for that long.
       for (;;) {
         const failedInOutage = await held.release().catch(isOutage);
         const mustRetry = failedInOutage && !stop.aborted;

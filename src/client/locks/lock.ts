@@ -290,7 +290,8 @@ function lastingErrors(waits: Waits, now: Timing["now"]): (error: unknown, sessi
     const { status, body } = error as Partial<ClientError>;
     if (!waits.hadSession && body?.includes("Missing node")) return now() - (missingSince ??= now()) > NODE_KNOWN_MS;
     missingSince = undefined;
-    // The servers have granted the same session before, so its checks are not mistyped.
+    // A 500 for a session that is lost is not lasting either. The servers have granted the same session before, so its
+    // checks are not mistyped.
     return !isOutage(error) && !(status === 500 && session?.lost.aborted);
   };
 }

@@ -1,5 +1,6 @@
-// A Worker's request is dropped when its visitor disconnects, and no `finally` runs. So it is extended while it may
-// hold a lock. One that only waits is not: it might get the lock just before its extra time is over.
+// A Worker's request is dropped when its visitor disconnects, and no `finally` runs, so a lock would not be released.
+// So the request is extended with `waitUntil` while it may hold a lock. One that only waits for a lock is not extended:
+// it might get the lock just before that extra time is over.
 
 /** Keeps a request alive between `begin` and `end`. Both may be called repeatedly. */
 export interface RequestExtension {

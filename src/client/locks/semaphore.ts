@@ -39,7 +39,8 @@ export async function acquireSemaphore(
   const base = checkedPrefix(prefix).replace(/\/+$/, "");
   const lockKey = `${base}/.lock`;
   const contender = (session: string): string => `${base}/${session}`;
-  // No server delays a slot. So with `takeoverMs`, a dead holder counts until the delay of its contender key is over.
+  // The servers' lock delay guards a key, but not a slot of a semaphore. So with `takeoverMs`, a dead holder keeps its
+  // slot until the lock delay of its contender key is over.
   const awaitsDelays = options.takeoverMs !== undefined;
   const slots = (entries: KeyValue[]): { index: number; limit: number; holders: Set<string>; dead: string[] } => {
     const entry = entries.find(({ Key }) => Key === lockKey);
