@@ -1,5 +1,5 @@
-// A rate limiter with fixed windows, on an expiring counter for each name. The process keeps a count too. So it can
-// refuse without a request, and can go on alone while the datacenter is away.
+// A rate limiter with fixed windows. Each name, such as a user's, has a counter in the KV store that expires with its
+// window. The process keeps a count too. So it can refuse without a request, and can go on alone during an outage.
 import type { Txn } from "./api/txn.ts";
 import { type Clock, systemClock, within } from "./clock.ts";
 import { checkedPrefix } from "./kv/prefix.ts";

@@ -1,4 +1,4 @@
-// What the transport and the queues know of each other.
+// The types through which the transport works with the queues of `budget/` and the attempts of `failover/`.
 
 /** A response, with its body unless that is a stream. */
 export interface Received {
@@ -17,7 +17,7 @@ export const isFull = ({ response, text }: Received): boolean =>
 /** Sends a request once, to this URL. */
 export type Attempt = (url: string) => Promise<Received>;
 
-/** A request that takes turns. `budget/queued-request.ts` implements it. */
+/** A request that waits for its turn at a connection. `budget/queued-request.ts` implements it. */
 export interface Queued {
   /** @param waitMs how long the agent may hold it, if it is a blocking query */
   send(url: string, waitMs: number, attempt: Attempt): Promise<Received>;

@@ -35,17 +35,19 @@ export const DISTANT_CALLS_PER_SECOND = 1_000;
 export const DISTANT_CALLS_MAX = 96;
 /** Its distance counts as known after this many replies. The first ones include handshakes. */
 export const DISTANCE_REPLIES = 32;
-/** After this many have overtaken it, the oldest request gets its turn. */
+/** In a lane's queue, the oldest request gets its turn after this many newer ones have overtaken it. */
 export const OVERTAKES_MAX = 7;
 /** The connection of an aborted request counts for this much longer. */
 export const CLOSING_MS = 50;
-/** At most this many wait in each lane. */
+/** At most this many requests wait in each lane. */
 export const QUEUE_MAX = 100_000;
 /** A small heap lowers that number to one for this many of its bytes. A call that waits needs about 4,800. */
 export const HEAP_BYTES_PER_CALL = 7_000;
 /** The heap is looked at whenever a queue's length is a multiple of this. */
 export const QUEUE_STEP = 2_000;
-/** Requests that have had no answer for this long stop holding up those that somebody else answers. */
+/**
+ * Requests that have had no answer for this long, as from the leader, stop holding up those that another party answers.
+ */
 export const STALL_MS = 1_000;
 /** Those that wait behind them look this often in all, however many they are. */
 export const LOOKS_PER_MS = 10;
@@ -74,7 +76,7 @@ export const WAIT_MAX_MS = 80_125;
 export const LARGE_KEYS_CHARS = 32_768;
 /** A server that has not heard from the leader for this long may be cut off. */
 export const CUT_OFF_MS = 1_000;
-/** Minimum time between those queries, for values that change constantly. */
+/** The least time between a replica's blocking queries, for values that change constantly. */
 export const INTERVAL_MS = 100;
 /** How often an unchanged answer is rewritten to storage, to keep its timestamp current. */
 export const KEEP_MS = 60_000;
@@ -82,9 +84,9 @@ export const KEEP_MS = 60_000;
 export const JOIN_MS = 5;
 /** At the edge, a refresh shows this often that its request still runs. */
 export const PULSE_MS = 20;
-/** Without that pulse, a waiting request takes over after this many looks, and any other after this time. */
+/** A request that waits for another's refresh takes over after this many looks without that pulse. */
 export const PULSE_LOST_POLLS = 20;
-/** See above. */
+/** A refresh whose pulse has stopped for this long counts as dropped. */
 export const PULSE_LOST_MS = 1_000;
 /** During an outage, a feed whose callers have nothing to use asks this often. So does a process with `addresses`. */
 export const ASK_AGAIN_MS = 500;
@@ -159,7 +161,7 @@ export const CONNECTIONS_MAX = 40;
 export const PINNED_CONNECTIONS_MAX = 150;
 /** A folder's blocking query gets one only while fewer than this are open, which leaves some for services. */
 export const FOLDER_CONNECTIONS_MAX = 32;
-/** The same for a key's. */
+/** A key's blocking query gets a connection only while fewer than this are open. */
 export const KEY_CONNECTIONS_MAX = 24;
 /** With more watches without a connection than this, idle ones give way. */
 export const REREADERS_MAX = 256;

@@ -93,7 +93,10 @@ const mayChangeBody = ({ fetch = globalThis.fetch, url, init: { body } }: Write)
   (isRuntimeFetch(fetch) && !("mock" in fetch)) ||
   (typeof body === "string" && /\/v1\/(once\/)?txn/.test(url) && wasNeverText(body));
 
-/** True for an `increment`, a `cas` with a TTL and a `take`, which no release has given to a `fetch` as text. */
+/**
+ * True for an `increment`, a `cas` with a TTL and a `take`. No release has given their bodies to a `fetch` as text, so
+ * no mock or wrapper can rely on that.
+ */
 function wasNeverText(transaction: string): boolean {
   const has = (verb: string): boolean => transaction.includes(`"Verb":"${verb}"`);
   return has("increment") || has("cas-expiring") || TAKE.test(transaction);
@@ -107,7 +110,10 @@ const PORT_HELD_MS = 60_000;
 const UNCHUNKED_PUTS_MAX = 60;
 const emptyPuts = { count: 0, sinceMs: -Infinity };
 
-/** An empty value has no filler. Chunks fail at some proxies, but new connections for many would use up the ports. */
+/**
+ * Whether to send an empty value in chunks. The filler cannot stand in, since it would be stored. Chunks fail at some
+ * proxies, so the first such writes of a minute get new connections. For many, that would use up the ports.
+ */
 function takesChunks({ url, isToAgent }: Write): boolean {
   if (!isToAgent || !KEY_ROUTE.test(url)) return false;
   const nowMs = performance.now();

@@ -28,7 +28,10 @@ export function keepAlive(): () => void {
   return () => clearInterval(timer);
 }
 
-/** Returns a `callFetch` for GETs. @param note hears of each lasting request whether it holds the process after all */
+/**
+ * Returns a `callFetch` for GETs.
+ * @param note is told for each stream or blocking query whether it keeps the process alive after all
+ */
 export const unrefFetch =
   (note: (holds: boolean) => void): typeof callFetch =>
   async (fetch, url, init) => {

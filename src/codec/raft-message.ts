@@ -119,7 +119,8 @@ function writeAppend(writer: Writer, message: AppendEntries): void {
   writer.number(message.prevTerm);
   writer.number(message.commit);
   writer.number(message.round);
-  // Round up: the follower's promise must not expire before the leader's lease.
+  // Round up. For this long, the follower promises to elect no other leader, and that must not end before the leader's
+  // lease.
   writer.number(Math.ceil(message.leaseMs));
   writer.length(message.entries.length);
   for (const { kind, term, data } of message.entries) {

@@ -1,8 +1,9 @@
 // A registration with a TTL check on the client's agent.
 //
-// Instances of a service settle on their IDs without knowing of each other. Each marks its check with its own notes,
-// and sends a heartbeat only to a check that still has them. Proconsul tests that in the same request (`?if-notes`).
-// Consul ignores the parameter, so there the client looks first.
+// An instance without an `ID` takes the service's name as its ID, or else adds a suffix. Several on one agent must
+// settle that without knowing of each other. So each marks its check with its own notes, and sends a heartbeat only to
+// a check that still has them. Proconsul tests that in the same request (`?if-notes`). Consul ignores the parameter, so
+// there the client looks first.
 import { parseJson, stringifyJson } from "../json.ts";
 import { inLane } from "../budget/budget.ts";
 import type { RegistrationTarget, RegisteredService } from "./place.ts";

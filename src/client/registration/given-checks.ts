@@ -19,9 +19,9 @@ export function givenChecks(given: RegisteredService): GivenChecks {
     .filter(isCheck)
     .flatMap(([, value]) => (value ?? []) as CheckDefinition[])
     .filter((check) => Object.keys(check).length)
-    // The heartbeats' check has that ID.
+    // The heartbeats' check gets this ID anyway, so a check that names it counts as one without an ID.
     .map((check) => (check.CheckID === `service:${given.ID ?? given.Name}` ? { ...check, CheckID: undefined } : check));
-  // Nobody else would know the ID of such a check.
+  // The heartbeats go to a TTL check without an ID, since nobody else would know its ID and could update it.
   const own = checks.find(({ TTL, CheckID }) => TTL && !CheckID);
   return {
     service: Object.fromEntries(fields.filter((field) => !isCheck(field))) as RegisteredService,

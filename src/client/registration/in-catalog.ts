@@ -49,7 +49,7 @@ export function inCatalog(
       return id;
     },
     async report(Status, Output, signal) {
-      // An overloaded agent keeps reads waiting, but takes heartbeats.
+      // An overloaded agent keeps reads waiting, but takes heartbeats. So once registered, this read gets little time.
       await settle(signal, isRegistered ? Math.max(ttlMs / 6, HEDGE_MS) : undefined);
       const entry = {
         ...node,

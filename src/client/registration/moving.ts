@@ -12,7 +12,7 @@ import { type AgentTransport, isReady, SharedQuestions } from "./readiness.ts";
 
 const shared = new WeakMap<Transport, SharedQuestions>();
 
-/** One address, and the instance's copy there. */
+/** One of the client's addresses, and the instance's registration at that agent, which is called its copy. */
 export interface MovingPlace {
   readonly address: string;
   readonly agent: AgentTransport;
@@ -22,7 +22,7 @@ export interface MovingPlace {
 
 /** What a `MovingTarget` needs. */
 export interface MovingOptions {
-  /** The registrations of one transport share their questions. */
+  /** The registrations of one transport share the requests that ask an agent whether it is ready. */
   readonly transport: Transport;
   readonly places: readonly MovingPlace[];
   readonly service: RegisteredService;

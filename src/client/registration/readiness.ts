@@ -1,4 +1,5 @@
-// Asks an agent whether what is registered there reaches the catalog, and stays there.
+// Asks an agent whether it is ready: whether what is registered there reaches the catalog, and stays there. An agent
+// that is leaving or cut off is not, though it still takes heartbeats. `moving.ts` then moves the registration.
 import { inLane } from "../budget/budget.ts";
 import { onAbort } from "../clock.ts";
 import type { ClientError, Transport } from "../transport.ts";
@@ -19,7 +20,7 @@ export async function isReady(agent: AgentTransport, signal: AbortSignal): Promi
       });
     return text.trim() !== '""';
   } catch (error) {
-    // A move would only add to an overload.
+    // An agent that replies 429 counts as ready, because a move would only add to an overload.
     return (error as ClientError).status === 429;
   }
 }

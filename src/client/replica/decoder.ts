@@ -1,4 +1,5 @@
-// Decodes a feed's answers for its replicas: each answer once for each codec.
+// Decodes the answers of a feed, which holds one answer of the API for all the replicas that show it. Each answer is
+// decoded once for each codec.
 
 /** Decodes an answer. Passes a row's failure to `report`, and throws on total failure. `before` is the old value. */
 export type Decode<W, T> = (wire: W, before: T, report: (error: unknown, row?: RowOf<W>) => void) => T;

@@ -1,5 +1,7 @@
-// Finds a client's feeds by their questions. It holds those that were asked for last. The others live, and are found,
-// for as long as the program holds one of their replicas.
+// Finds a client's feeds by their requests. A feed holds one answer of the API for the replicas that show it.
+//
+// A handler may follow a new key in each call, so the cache holds only the feeds that were asked for last. The others
+// live, and are found, for as long as the program holds one of their replicas.
 import { FEEDS_MAX } from "../retries-and-timeouts.ts";
 import type { ReplicaFeedCore } from "./feed.ts";
 

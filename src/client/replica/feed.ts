@@ -1,4 +1,6 @@
-// What the rest of the client sees of a feed. `replica-feed.ts` implements it.
+// What the rest of the client sees of a feed. A feed keeps the answer to one GET in memory and up to date, by a watch
+// or by refreshes. All replicas that need that answer share it, each with its own codec. `replica-feed.ts` implements
+// it.
 import type { ConnectionBudget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import type { BatchedFeed } from "./refresh-together.ts";
@@ -33,7 +35,7 @@ export interface FeedState<W> extends FeedAnswers<W>, Pick<Lookup<W>, "index" | 
 
 /** A feed, as its watch sees it. */
 export interface FeedWatcher<W> {
-  /** See `WatchTarget`. */
+  /** Checks an answer before it is used. One from a server that is behind, or that ACLs hide, keeps the old value. */
   vet(answer: Read<W>, signal?: AbortSignal): Promise<Read<W>>;
   /** A part of an answer has arrived, for the watch or for a refresh. */
   onProgress(): void;
@@ -96,7 +98,10 @@ export interface ReplicaFeedCore<W> extends BatchedFeed {
    * `ageMs`. A watch that works needs none. Never rejects.
    */
   renew(options: LookupOptions, ageMs: number): Promise<unknown>;
-  /** Keeps a value that is rarely needed in memory. It rides along in batches, and starts a read only when old. */
+  /**
+   * Keeps a value that is rarely needed in memory. It is refreshed in the batches of other feeds, and starts a read of
+   * its own only when it is old.
+   */
   standBy(signal?: AbortSignal): Promise<unknown> | undefined;
   /** Waits for a read that begins now. @throws TimeoutError if a watch stays silent */
   reload(): Promise<unknown>;

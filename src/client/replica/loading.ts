@@ -1,4 +1,5 @@
-// The time limit of those who wait for a feed's answer. By default it counts silence, so a slow link is only slow.
+// The time limit of those who wait for a feed's answer. A large answer may take long on a slow link. So unless the
+// program sets `timeoutMs`, the limit counts only silence, and starts again with each part that arrives.
 import { type ConnectionBudget, timeoutIn } from "../budget/budget.ts";
 import { type Clock, type Sleep, TimeoutError, within } from "../clock.ts";
 import { BREAKS_MAX, LOOKUP_MS } from "../retries-and-timeouts.ts";

@@ -1,5 +1,6 @@
-// Refreshes the feeds of one client in one request, `GET /v1/batch`, where they have no watch. The feed that is due
-// takes others along. Each runs its usual read, which gets its response from the batch instead of the network.
+// Where feeds have no watch, as at the edge, each would need a request of its own to refresh its answer. This refreshes
+// those of one client in one request, `GET /v1/batch`. The feed that is due takes others along, its riders. Each runs
+// its usual read, which gets its response from the batch instead of the network.
 import type { BatchAnswer } from "../../types/read-batch.ts";
 import { inLane } from "../budget/budget.ts";
 import { BATCH_CHARS_MAX, BATCH_MAX, BATCH_PAUSE_MS, BATCH_UNKNOWN_MS } from "../retries-and-timeouts.ts";

@@ -1,4 +1,5 @@
-// A client's feeds, one for each question, so that a handler can ask for a replica in every request.
+// A client's feeds. A feed keeps the answer to one GET up to date, and calls that ask for the same share it. So a
+// handler can ask for a replica in every request.
 import type { ConnectionBudget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { isEdgeRuntime, onAbort } from "../clock.ts";

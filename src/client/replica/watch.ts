@@ -34,9 +34,9 @@ export interface Watching {
   readonly clock: Clock;
   /** The feeds whose watches run, each with the function that stops it. */
   readonly watched: Map<FeedRef, () => void>;
-  /** Beyond this many, only a pinned watch starts. */
+  /** Beyond this many, a watch starts only if it is pinned, by the option `background: true`. */
   readonly most: number;
-  /** See `Running`. */
+  /** Whether the watches' connections keep the process from ending. */
   readonly holdsProcess: () => boolean;
   /** Whether the process has far more watches than its connections can carry. */
   readonly isCrowded: () => boolean;
@@ -50,7 +50,10 @@ export function feedWatch(watching: Watching, target: SharedWatchTarget, ref: Fe
   const feed = (): FeedWatcher<unknown> | undefined => ref.deref()?.watcher;
   let over: AbortController | undefined;
   let usedAt = now();
-  /** A handler may look a replica up and drop it. Its next lookup cannot wait for a watch, so that counts as held. */
+  /**
+   * While a replica refers to the hold, this watch does not give way to others. A handler may look a replica up and
+   * drop it. Its next lookup cannot wait for a watch, so after a lookup the hold is kept strongly.
+   */
   const holds: { weak?: WeakRef<object>; strong?: object } = {};
 
   const vet: FeedWatcher<unknown>["vet"] = async (answer, signal) => feed()?.vet(answer, signal) ?? answer;

@@ -1,4 +1,5 @@
-// Connects a client to the watches of its process. Nothing here may refer to a feed: see `watch.ts`.
+// Connects a client to the streams and polls that all watches of its process share. Nothing here may refer to a feed,
+// because a watch must end when the garbage collector has taken its feed: see `watch.ts`.
 import type { ConnectionBudget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { systemClock } from "../clock.ts";

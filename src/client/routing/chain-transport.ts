@@ -1,4 +1,5 @@
-// Reads discovery chains, also from an agent with `connect.enabled = false`.
+// Reads discovery chains, which hold a service's compiled routes, splits and failover. An agent with `connect.enabled =
+// false` compiles none. For it, this makes up a chain that leads to the plain service.
 import type { DiscoveryChain } from "../../types/discovery-chain.ts";
 import type { Query, Read, ReadOptions, ReplicaReadOptions } from "../transport.ts";
 import { ClientError, Transport } from "../transport.ts";

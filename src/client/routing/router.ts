@@ -1,5 +1,6 @@
-// What all callers of one service share: its plan, and the targets that the plan names. It holds only data and
-// replicas, never a promise of one request.
+// What all callers of one service share: its plan, which is the routes that its discovery chain gives, and the targets
+// that the plan names. At the edge, one request must not wait for another's promise, so this holds only data and
+// replicas.
 import type { ChainTarget } from "../../types/discovery-chain.ts";
 import type { Clock } from "../clock.ts";
 import { within } from "../clock.ts";
@@ -161,7 +162,7 @@ export class Router {
     if (unread[0]) throw unreadable(...unread[0]);
     const peer = split.targets.find(({ Peer }) => Peer);
     if (peer) throw new RoutingError(`${this.name} leads to the peer ${peer.Peer}, which this client cannot call`);
-    // Only a request's error is shown to anybody.
+    // Finding out why takes further reads. They are made only for a request, since no other error is shown to anybody.
     const whys = visit ? await Promise.all(pools.map((pool) => pool.explain(options.signal))) : [];
     // An instance may have come meanwhile.
     if (visit && pools.some((pool) => pool.instances().length)) return null;

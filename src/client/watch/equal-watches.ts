@@ -1,8 +1,9 @@
-// Watches that ask the same question, as those of the clients that hot reloads leave behind. Each starts by asking the
-// agent, so that it sees earlier writes. Once it has an answer, the older ones disconnect and listen to it.
+// Lets equal watches share one connection. Each hot reload leaves a client behind whose watches still run, and ask for
+// the same as the new client's. A new watch starts by asking the agent, so that it sees earlier writes. Once it has an
+// answer, the older ones disconnect and listen to it.
 import type { Read } from "../transport.ts";
 
-/** What a watch hears. A polled answer is vetted already. */
+/** What a watch hears: an answer or a failure. A polled answer has passed the replica's checks (`vet`) already. */
 export type News =
   | { answer: Read<unknown>; isVetted?: boolean }
   | { answer?: undefined; error: unknown; pauseMs: number };

@@ -1,6 +1,9 @@
-// A process exits only if all watches that hold it disconnect at the same moment. Each release of the client has its
-// own timer for that, so the timers meet here. This is all that releases share. It is a set of functions without
-// arguments or results, which leaves nothing to rename and nothing to wait for.
+// On some runtimes, a watch's connection keeps the process alive. So idle watches disconnect for a moment now and then,
+// and a process with nothing else to do exits. That is an exit offer.
+//
+// It works only if all such watches disconnect at the same moment. A program may load several releases of the client,
+// each with its own timer for that, so the timers meet here. This is all that releases share. It is a set of functions
+// without arguments or results, which leaves nothing to rename and nothing to wait for.
 
 /** Disconnects a timer's watches for a moment, if all are idle. */
 type ExitOffer = () => void;

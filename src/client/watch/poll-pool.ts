@@ -65,7 +65,8 @@ export function pollPool(
       folder.index = index;
       folder.notify();
     };
-    // As an option, the index would ask Proconsul to hold back an unchanged list.
+    // The index goes in the query. As an option it would add `?quiet`, with which Proconsul holds back an unchanged
+    // list.
     const list: Watched<unknown> = ({ index, ...options }) =>
       target.ask(path, options, { keys: true, separator: "/", index });
     void run((options) => block(list, options), {

@@ -54,7 +54,8 @@ export function sharedSource(
       watches: new Map<unknown, EqualWatch[]>(),
     };
     groups.set(key, group);
-    // Only a replica, which vets its answers, may miss a state when another watch takes over.
+    // Only the watches of replicas, which have `vet`, are joined with equal ones. They may miss a state when another
+    // watch takes over, and other watches must not.
     const question = target.vet ? `${target.isPinned} ${target.name}` : {};
     const equals = group.watches.get(question) ?? [];
     group.watches.set(question, equals);

@@ -1,5 +1,8 @@
-// Puts the watches of one group on a few streams. A watch is pending, on a stream, or refused. A stream's watches are
-// fixed by its URL, so a change means a new stream, in which each watch resumes from its last ID.
+// Puts the watches of one group on a few streams. A group is the watches whose requests may share a connection, as they
+// have the same token, datacenter and consistency.
+//
+// A watch is pending, on a stream, or refused, in which case it polls. A stream's watches are fixed by its URL, so a
+// change means a new stream, in which each watch resumes from its last ID.
 import type { Sleep } from "../clock.ts";
 import { TimeoutError } from "../clock.ts";
 import { MOVED } from "../outage.ts";

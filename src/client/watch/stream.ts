@@ -17,7 +17,7 @@ export interface StreamedWatch {
   /** It gets no stream for now, and must poll until its next `onAnswer`. */
   onRefused(): void;
   isPolling(): boolean;
-  /** See `quietResumes`. */
+  /** Called when the agent has ended the stream cleanly. True if it may resume without a pause or an error. */
   readonly mayResume: () => boolean;
 }
 
@@ -99,7 +99,10 @@ export async function runStream(
   }
 }
 
-/** An agent wants different names, so equal ones get a parameter that it ignores. */
+/**
+ * Maps each watch's name to its position. An agent wants different names in one stream, so equal ones get a parameter
+ * that it ignores.
+ */
 function placesByName(members: readonly StreamedWatch[]): Map<string, number> {
   const places = new Map<string, number>();
   for (const [place, { target }] of members.entries()) {

@@ -35,7 +35,8 @@ export function namesFirst(target: SharedWatchTarget): NamesFirst {
   const read: NamesFirst["read"] = async (options) => {
     const known = last;
     if (!known || known.index !== options.index) return readWhole(options);
-    // As an option, the index would ask Proconsul to hold back an unchanged list.
+    // The index goes in the query. As an option it would add `?quiet`, with which Proconsul holds back an unchanged
+    // list.
     const { index, ...rest } = options;
     const names = await target
       .ask(path, { ...rest, reload }, { keys: true, separator, index })
