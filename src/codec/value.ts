@@ -162,7 +162,10 @@ export class ValueDecoder {
     return field;
   }
 
-  /** No value starts with another, so the same bytes are the same value. At the same depth, they are also as valid. */
+  /**
+   * Reads a field's value, and reuses the field's last value if the same bytes follow. No encoded value is the start of
+   * another, so the same bytes are the same value. At the same depth, they are also as valid.
+   */
   #sharedValue(field: Field): unknown {
     const bytes = this.#bytes;
     const from = this.#at;

@@ -73,7 +73,7 @@ export function buildConfig(input: ConfigInput): ConfigResult {
     config.bootstrapExpect = 0;
     warnings.push("BootstrapExpect is set to 1; this is the same as Bootstrap mode.");
   }
-  // A configuration that several agents share may have the key, so these combinations start.
+  // `read_replica` may be in a file that several agents share, so these combinations get a warning and not an error.
   if (config.readReplica && (!config.server || dev || config.bootstrap)) {
     config.readReplica = false;
     warnings.push(

@@ -219,7 +219,7 @@ export interface AgentFlags {
   hcl: readonly string[];
   /** In the container image: `CONSUL_LOCAL_CONFIG`, and the folder in which it counts as `local.json`. */
   localConfig?: { text: string; dir: string };
-  /** See `AgentConfig`. */
+  /** These two identify the `PROCONSUL_SECRET` that the agent was started with, and its management token. */
   secretDigest?: string;
   secretTokenHash?: string;
 }

@@ -137,7 +137,7 @@ export function withSecrets(config: AlertsConfig<SecretSetting>, read?: (path: s
   return { ...config, receivers, heartbeatUrl: valueOf(config.heartbeatUrl) };
 }
 
-/** A file that cannot be opened may be the secret itself. */
+/** Somebody may have pasted the secret in place of the file's name, so the error hides a path that may be one. */
 function readHiding(read: (path: string) => string, file: string): string {
   try {
     return read(file);

@@ -1,4 +1,5 @@
-// The types of an agent's runtime configuration. They come from the rows, where each field is described.
+// The types of an agent's runtime configuration. They are derived from the rows in `settings/`, each of which declares
+// and describes one field.
 import type { Settings } from "./key-spec.ts";
 import type { ValuesOf } from "./settings/row.ts";
 import type { AgentRows } from "./schema.ts";

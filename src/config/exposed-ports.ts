@@ -8,8 +8,9 @@ const beyondLoopback = (hosts: readonly string[]): string[] => [...new Set(hosts
 const deniesByDefault = ({ acl }: AgentConfig): boolean => acl.enabled && acl.defaultPolicy === "deny";
 
 /**
- * True for a server that must talk to no agent beyond loopback. ACLs do not apply between servers, so whoever joined it
- * as one would be sent every value and token. The parameters are those of `exposureOf`.
+ * True for a server that must talk to no agent beyond loopback: its ACLs deny by default, but neither a gossip key nor
+ * mutual TLS keeps other agents out. ACLs do not apply between servers, so whoever joined it as one would be sent every
+ * value and token. The parameters are those of `exposureOf`.
  */
 export function isLoopbackOnly(
   config: AgentConfig,

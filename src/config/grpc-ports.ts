@@ -1,5 +1,6 @@
-// Decides whether a gRPC port may open. The agent is of use without it, so nothing here is an error, and a
-// port that is on only by default never lets in a client that the HTTP API keeps out.
+// Decides whether a gRPC port may open. It hands out the private keys of services, as the HTTP API does. So a port that
+// is on only by default never lets in a client that the HTTP API keeps out. The agent is of use without the port, so
+// nothing here is an error.
 import { isLoopback } from "../util/ip-address.ts";
 import type { AgentConfig, ListenAddress } from "./config-types.ts";
 

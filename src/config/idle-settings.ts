@@ -1,4 +1,5 @@
-// Settings that would keep somebody out, but do nothing while another one is off.
+// Warns about settings that would keep somebody out, but do nothing while another one is off. For example,
+// `acl.default_policy = "deny"` protects nothing without `acl.enabled`.
 import type { AgentConfig } from "./config-types.ts";
 
 /** Returns a warning for each such setting. */

@@ -1,4 +1,4 @@
-// What the rows say about each configuration key, and the values that keys have.
+// The type of a configuration key's description, which comes from its row in `settings/`, and the types of its values.
 import type { RawObject } from "./syntax/raw-value.ts";
 
 /**

@@ -42,8 +42,10 @@ export function restartWarning(diff: ReloadDiff): string | null {
 }
 
 /**
- * Returns the protections whose new values wait for a restart, sorted. Writing down a default changes nothing.
- * @param hasKey `encrypt` then only follows a rotation, which `keyring` has already applied
+ * Returns the protections whose new values wait for a restart, sorted. A protection is a key that keeps somebody out or
+ * keeps data safe. Writing down a default changes nothing.
+ * @param hasKey whether the agent has a gossip key. A changed `encrypt` then only follows a rotation, which `keyring`
+ * has already applied.
  */
 export function pendingProtections(started: AgentConfig, reloaded: AgentConfig, hasKey: boolean): string[] {
   const before = new SettingReader(configKeys, new Map(started.settings), []);
@@ -55,7 +57,10 @@ export function pendingProtections(started: AgentConfig, reloaded: AgentConfig, 
   });
 }
 
-/** Whoever changes a protection and is told of success would rely on it. Returns the reload's error, or null. */
+/**
+ * Returns the error of a reload that could not apply these protections, or null. It must fail, because an operator who
+ * is told of success would rely on them.
+ */
 export function protectionFault(pending: readonly string[]): string | null {
   if (pending.length === 0) return null;
   return `a reload cannot change ${pending.join(", ")}: restart the agent. The rest was reloaded`;

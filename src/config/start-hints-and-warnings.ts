@@ -46,7 +46,8 @@ export function refusalAdvice(
     add("-bootstrap-expect=1", "the number of servers to begin with; -retry-join <address> to join others");
   if (isInvited) return [`To join by ${joinsBy}, add ${reasons.join(" and ")}`];
   const advice = `Add ${reasons.join(" and ")}`;
-  // Such an agent would be a client without a server. In a clone, any flag ends the implied -dev.
+  // Such an agent would be a client without a server. Run from a clone of the repository, -dev is implied only as long
+  // as there is no flag.
   return isUntold && !has("server", "data_dir")
     ? [advice, "Or, to try it out, add -dev (which keeps nothing)"]
     : [advice];

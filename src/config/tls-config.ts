@@ -2,7 +2,10 @@
 import type { AgentConfig, TlsListener } from "./config-types.ts";
 import { serverNameRules } from "./server-names.ts";
 
-/** Why `mayBootstrap` is refused. The second group would have the real one's keys, and give anybody its first token. */
+/**
+ * The error for a server from `init` that may also bootstrap. If it were empty, it could start a second Raft group,
+ * which would have the real one's keys, and give anybody its first token.
+ */
 export const NO_BOOTSTRAP: string =
   'bootstrap and bootstrap_expect could start a second Raft group beside the one that "proconsul init" creates: remove them. ' +
   "Only servers with PROCONSUL_SECRET take bootstrap_expect";

@@ -157,7 +157,7 @@ export class DnsService {
     const parsed = parseQuestion(query.name, query.type, this.#zones, context.datacenter, recurses);
     if (parsed.lookup.type === "foreign") return this.#foreign(query);
     const datacenter = "datacenter" in parsed.lookup ? parsed.lookup.datacenter : "";
-    // A resolver would repeat a SERVFAIL at once, or cache it.
+    // When load is shed, there is no reply at all, because a resolver would repeat a SERVFAIL at once, or cache it.
     if (query.transport === "udp" && this.#options.sheds?.(datacenter) === true) return null;
     if (this.#options.admit?.() === false) return this.#refuseQuestion(query.packet, query.transport, RCODE.SERVFAIL);
     const subnet = query.edns?.subnet ?? null;

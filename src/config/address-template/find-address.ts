@@ -1,4 +1,5 @@
-// Finds a machine's private address again at each start. `init` writes the template that asks for it.
+// Finds a machine's private address again at each start, since it may have changed after `init` set the machine up.
+// `init` writes the template that asks for it, `FindPrivateIP`, with the interface and the address that it found.
 import { type InterfaceAddress, privateIpv4 } from "./network-interface.ts";
 import { AddressTemplateError } from "./template-syntax.ts";
 
@@ -12,7 +13,7 @@ export function findingTemplate(address: string, interfaces: readonly InterfaceA
 }
 
 /**
- * The address that follows `first`, which the interface `name` once had.
+ * The machine's present address, given that the interface `name` once had the address `first`.
  * @throws AddressTemplateError if there is none, or if it would be a guess.
  */
 export function findPrivateIp(name: string, first: string, interfaces: readonly InterfaceAddress[]): string {

@@ -225,7 +225,10 @@ export function checkFault(check: ParsedCheck): string | null {
 
 const INITIAL_STATUSES = ["", "passing", "warning", "critical"] as const;
 
-/** True if the first status is valid. With `warnings`, any other is replaced, because Consul starts with it. */
+/**
+ * True if the check's initial status is valid. With `warnings`, as for the agent's own files, an invalid one is
+ * replaced and accepted, because Consul also starts with such a file.
+ */
 export function acceptStatus(check: ParsedCheck, { warnings }: DefinitionOptions): boolean {
   const { status } = check;
   if (INITIAL_STATUSES.includes(status)) return true;
