@@ -1,4 +1,5 @@
-// A lost or new address of the agent. Either explains why other agents are silent, so it takes the place of that cause.
+// Finds that the agent's machine has lost the agent's address, or has a new one. Either explains why other agents are
+// silent, so it is reported in place of causes such as a lost quorum or a blocked port.
 import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Facts, type LostAddress, Unknown } from "./facts.ts";
 import { type Finding, RESTART, some, writeSecret } from "./finding.ts";

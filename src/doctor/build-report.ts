@@ -95,7 +95,10 @@ const CHECKS: Readonly<Record<string, Check>> = {
 
 /** These need no leader. */
 const OWN_CHECKS = ["ports", "pending-restart", "disk", "heap", "certificates", "open-files", "overload", "speed"];
-/** These fail under another datacenter's name, and their remedies would only entrench it. */
+/**
+ * These checks fail if the agent runs under another datacenter's name than it was set up for. Their remedies, such as
+ * new tokens, would only entrench the wrong name.
+ */
 const NAMED_CHECKS = ["agent-token", "dns-token", "registrations", "backup", "recovery-file"];
 const FOLDED = "The finding above must be fixed first";
 
@@ -103,14 +106,16 @@ const FOLDED = "The finding above must be fixed first";
 export function judge(facts: Facts): DoctorReport {
   const report: DoctorReport = { Findings: [], Unchecked: [], Passed: [] };
   const { agent } = facts;
-  // A stray server has no leader for that reason alone.
+  // A stray is a server that answers for another cluster than the one that counts on it. If this agent is one, that
+  // alone explains why it has no leader, so no other cause is looked for.
   const isStray = !(agent instanceof Unknown) && agent.Strays?.some(({ Name }) => Name === agent.Node) === true;
   const causes = [...strayServers(facts), ...(isStray ? [] : withAddressCause(facts, firstCauses(facts)))];
   const isLost = causes.length > 0 && isLeaderless(facts);
   const isCause = (check: string): boolean => causes.some(({ Check }) => Check === check);
   report.Findings.push(...causes);
   for (const [Check, check] of Object.entries(CHECKS)) {
-    // What a lock-out has left to do is no effect of any cause.
+    // The check of certificates is skipped below if it is a cause or the effect of one. But it also reports what a
+    // lock-out has left to do, which is no effect of any cause, so that is added here.
     if (
       Check === "certificates" &&
       !(facts.agent instanceof Unknown) &&

@@ -91,7 +91,7 @@ const PACE_MS_MIN = 6 * HOUR_MS;
 /** The counts are estimates, and Cloudflare enforces a cap a little late. */
 const PAID_SHARE = 1.2;
 
-/** A pace is steady once it has lasted for this many spans. */
+/** A pace is steady once it has lasted for this many spans. A span is the time between two readings of the counts. */
 export const STEADY_SPANS = 5;
 
 const slowestDay = (spans: readonly SpanUsed[]): Used =>

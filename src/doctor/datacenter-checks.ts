@@ -70,7 +70,7 @@ export const failureTolerance = (facts: Facts): CheckVerdict =>
         const Remedy = 'Those servers are running, but slow. The findings of "speed" say why.';
         return [{ Severity: "critical", Problem, Remedy, Commands: [] }];
       }
-      // Other agents send the operator here, so this one must not send them on to doctor.
+      // The doctor of any other agent says to run doctor on this server, so this one must not say the same again.
       if (!(agent instanceof Unknown) && sick.every((name) => name === agent.Node)) {
         const Remedy =
           "That is this server. It may still be catching up. If no other finding explains it, read its log and the leader's.";

@@ -126,7 +126,7 @@ export interface StrayServer {
   IsFenced: boolean;
 }
 
-/** An address of the agent that its machine does not have. */
+/** An address that the agent uses, but that its machine does not have. */
 export interface LostAddress {
   Address: string;
   /** The settings name it. Otherwise a restart finds another. */
@@ -163,7 +163,7 @@ export interface LostDatacenter {
   Advice?: string;
 }
 
-/** The last lock-out that an agent knows of. */
+/** The last lock-out that an agent knows of. A lock-out shuts out a compromised node by replacing the keys it knew. */
 export interface LockOutFacts {
   Finished: boolean;
   /** Where it started. */

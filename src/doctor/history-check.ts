@@ -1,4 +1,5 @@
-// The check that servers have their history, and that large values do not crowd it.
+// The check of the journal, which keeps the history of changes. A server may fail to fetch its older part from the
+// others. Or large values may fill it, so that their old versions are dropped.
 import type { AgentFacts } from "./facts.ts";
 import { type Finding, RESTART, some, type CheckVerdict } from "./finding.ts";
 

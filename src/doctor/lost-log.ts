@@ -1,4 +1,6 @@
-// A voter that has lost its Raft log, or the end of it. It can tell the first itself, but only the leader the second.
+// Finds a voter that has lost its Raft log, or only the end of it, as when its disk is put back to an earlier state. A
+// voter notices the loss of the whole log itself. A lost end shows only to the leader, which knows what the voter has
+// acknowledged.
 import { LOST_ENTRIES } from "../types/health-reasons.ts";
 import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
 import { forShell } from "../util/shell-word.ts";

@@ -1,4 +1,5 @@
-// Judges the memory of a datacenter that cannot measure its heap, and accounts for it instead.
+// Judges the memory of a datacenter that cannot measure its heap, as on Workers. Such a datacenter counts the size of
+// its records against a budget, and refuses new ones when that is used up.
 import { HELD_WARNING, type HeldMemory, heldText, MAKE_ROOM } from "../types/held-memory.ts";
 import type { AgentFacts } from "./facts.ts";
 import type { Finding, CheckVerdict } from "./finding.ts";
@@ -15,7 +16,10 @@ const list = (path: string, fields: string): string => `${curl(path)} | jq -c '$
 const deregister = (fields: string): string => `${curl("catalog/deregister")} -X PUT -d '{"Node":"<node>"${fields}}'`;
 const servicesOn = (node: string): string => list(`catalog/node-services/${node}`, ".Services[] | {ID, Service}");
 
-/** They list from the catalog, which answers even if the agent cannot load its own lists. */
+/**
+ * The commands that list and remove an agent's own services and checks. They list from the catalog, which answers even
+ * if the agent cannot load its own lists.
+ */
 const atAgent = (node: string): string[] => [
   servicesOn(encodeURIComponent(node)),
   "proconsul services deregister -id=<id>",

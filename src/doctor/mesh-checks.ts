@@ -9,7 +9,10 @@ const FINDINGS_MAX = 10;
 const severityOf = (rows: readonly XdsUnobeyed[]): Finding["Severity"] =>
   rows.some(({ Problems }) => Problems[0]?.Effect === "denied") ? "critical" : "warning";
 
-/** Suites are a matter of writing the entry differently. Anything else is beyond sidecars. */
+/**
+ * A problem with TLS cipher suites can be fixed by writing the entry differently. Sidecars cannot enforce anything else
+ * that is reported here.
+ */
 function remedyOf({ Kind, Problems }: XdsUnobeyed): string {
   const ofSuites = Problems.filter(({ Message }) => /^TLS\.\w+\.CipherSuites /.test(Message)).length;
   const suites =

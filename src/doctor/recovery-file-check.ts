@@ -1,4 +1,6 @@
-// The check that a datacenter from `init` could be rebuilt.
+// The check that a datacenter from `init` could be rebuilt if every server were lost. A backup alone is not enough for
+// that. It also takes a current recovery file, which holds the datacenter's keys and which the operator keeps away from
+// the servers.
 import { type RecoveryFileFacts, Unknown } from "./facts.ts";
 import { RESTART, type CheckVerdict } from "./finding.ts";
 

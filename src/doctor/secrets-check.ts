@@ -1,4 +1,5 @@
-// The check that an agent which returns empty would join again with its secret.
+// The check of agents that were started with `PROCONSUL_SECRET`. If one loses its disk, it joins again with that
+// secret. This finds outdated secrets, and servers that would form a second cluster instead.
 import { type RecoveryFileFacts, Unknown } from "./facts.ts";
 import { type Finding, some, type CheckVerdict } from "./finding.ts";
 

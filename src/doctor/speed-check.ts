@@ -1,5 +1,6 @@
-// The check of what makes a datacenter slow. It tells a starved process, a slow disk and a slow link apart. A
-// starved process makes its disk and its links seem slow too, so it is judged first.
+// The check of what makes a datacenter slow. It tells apart a slow disk, a slow link, and a starved process, which is
+// held up for much of the time, as by a lack of CPU. A starved process makes its disk and its links seem slow too, so
+// it is judged first.
 import {
   isDistantLink,
   isSlowLink,
@@ -63,7 +64,10 @@ function slowLinks(agent: AgentFacts): LinkFigures[] {
   );
 }
 
-/** One end takes the queue of the other's transfer for distance, so the shorter round trip counts. */
+/**
+ * Joins the figures that the two ends have for one link. One end may take the queue of the other's transfer for
+ * distance, so the shorter round trip counts.
+ */
 function merged(link: LinkFigures, back: LinkFigures): LinkFigures {
   const later = (a: LinkFigures["Sent"], b: LinkFigures["Sent"]): LinkFigures["Sent"] =>
     a === null || (b !== null && b.AgoMs < a.AgoMs) ? b : a;

@@ -1,4 +1,5 @@
-// Servers that have become a cluster of their own. They explain a low failure tolerance, and hide no other cause.
+// Reports stray servers. A stray has become a cluster of its own, as after it lost its data and bootstrapped anew,
+// while its old cluster still counts on it. Strays explain a low failure tolerance, and hide no other cause.
 import { keepRemedy, strayRemedy } from "../types/stray-server.ts";
 import { type Facts, Unknown } from "./facts.ts";
 import type { Cause } from "./first-causes.ts";

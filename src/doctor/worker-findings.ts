@@ -1,4 +1,5 @@
-// The findings on an invited Worker.
+// The findings on a Worker that has been linked to this cluster as another datacenter, by an invitation from `proconsul
+// invite create -worker`.
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
 import { forShell } from "../util/shell-word.ts";
 import { Unknown, type WorkerFacts } from "./facts.ts";

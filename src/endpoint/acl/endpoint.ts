@@ -38,8 +38,9 @@ interface AclWrite<A, R> extends Partial<
   /** The type of the command that `build` returns. */
   readonly type: AclAction["type"];
   /**
-   * The credential of a write that needs no token but returns one. The new token's accessor is derived from it, so the
-   * write's ID alone cannot fetch that token again.
+   * The credential of a write that needs no token but returns one, such as a login. A repeated write gets the first
+   * one's result by its write ID. The new token's accessor is derived from the credential too, so whoever knows only
+   * that ID cannot fetch the token.
    */
   credential?(args: A): string;
   /** @param accessor the accessor that the new token must have, or null for a random one. */
