@@ -78,7 +78,7 @@ export function registerNeeds(request: CatalogRegister, state: StateStore): Need
   ];
   const hasNode = checks.length > 0 && state.nodeNamed(node.Node) !== null;
   for (const [at, check] of checks.entries()) {
-    // Thousands of checks may have the same place.
+    // Thousands of checks in a row may belong to the same service or node. What that needs is added only once.
     const last = checks[at - 1];
     if (last === undefined || last.ServiceID !== check.ServiceID || last.ServiceName !== check.ServiceName)
       needs.push(...placeNeeds(state, node.Node, check, service === null ? [] : [service]));

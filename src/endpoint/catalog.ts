@@ -283,7 +283,10 @@ export type Merge = <T extends Pick<ServiceInstance, "Service">>(
   read: StoreRead<readonly T[]>,
 ) => StoreRead<readonly T[]>;
 
-/** The core knows no defaults. A feature that does builds these endpoints again, under the same names. */
+/**
+ * The `Merge` of the core, which applies no central defaults. A feature that does apply them builds these endpoints
+ * again with its own `Merge`, under the same names.
+ */
 export const unmerged: Merge = (_state, read) => read;
 
 /** Builds `catalogServiceNodes`. */

@@ -1,6 +1,7 @@
-// Where Consul's index follows more than the answer. Programs rely on that: APISIX reads its upstreams again only when
-// the index of the service names moves. Only the HTTP API's reads get these indexes. They are made of stored ones, so
-// all servers agree on them. `scripts/compare-consul.ts indexes` finds what is missing here.
+// Consul's index for a query often moves with writes that do not change the answer. Programs rely on that: APISIX reads
+// its upstreams again only when the index of the service names moves. So this lists the further topics that each
+// query's index must follow. Only the HTTP API's reads get these indexes. They are made of stored ones, so all servers
+// agree on them. `scripts/compare-consul.ts indexes` finds what is missing here.
 import type { StoreRead, WaitIndexes } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { ACL_AUTH_METHODS_TOPIC } from "../state/tables/acl-auth-methods.ts";
@@ -18,7 +19,10 @@ import { COORDINATES_TOPIC, kvPrefixTopic, serviceTopic } from "../state/topic.t
 import type { NodeServicesArgs, ServiceArgs } from "./catalog.ts";
 import type { Narrowing } from "./filter-and-sort.ts";
 
-/** The topics that a query's index follows besides its own. Each sort also does what the sorts below it do. */
+/**
+ * The topics that a query's index follows besides its own. The topics in each list also have the effects of the lists
+ * below it.
+ */
 export interface Wider {
   /** A change ends a wait. */
   readonly wakes?: readonly string[];

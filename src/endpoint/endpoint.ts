@@ -17,7 +17,11 @@ import type { WideRead } from "./wide-reads.ts";
 export interface Guarded<A, R, S> {
   /** Area and verb, such as `kv.get`. */
   readonly name: string;
-  /** The store serves it even while it is fenced: it concerns the servers themselves, or nobody else can answer. */
+  /**
+   * A server is fenced if it has formed a cluster alone while another cluster counts it as a voter
+   * (agent/serving/stray-fence.ts). It serves this endpoint even then, because that concerns the servers themselves, or
+   * nobody else can answer.
+   */
   readonly ignoresFence?: true | undefined;
   /** A query or command that may compile regular expressions, other than those in its argument `filter`. */
   readonly usesPatterns?: true;
@@ -64,7 +68,10 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
    * that shows them the same, but also depends on the extra topics, or saves the work.
    */
   sourceFor?(rights: Rights): QueryEndpoint<A, R>;
-  /** The prefixes under which it scans keys. On storage, it then scans only what the token may read. */
+  /**
+   * The prefixes under which it scans keys. If the keys are in storage and not in memory, it then scans only what the
+   * token may read (`reach.ts`).
+   */
   keyPrefixes?(args: A): readonly string[];
   /** A token from the store whose rights apply instead of the request's, or "". Never take it from the arguments. */
   storedToken?(args: A, state: StateStore): TokenSecret;

@@ -1,4 +1,6 @@
-// Derives the endpoint for writes with an idempotency key from the plain one.
+// A client that gets no reply cannot know whether its write was applied. If the write has an idempotency key, it may be
+// sent again: it is applied once, and a repeat gets the first result. This derives the endpoint for such keyed writes
+// from the plain one, such as `kv.put.once` from `kv.put`.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Command, CommandResult } from "../state/command.ts";
 import {
@@ -94,7 +96,10 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
   };
 }
 
-/** Whose share of the table a write takes. Without ACLs, apps may still send tokens of their own. */
+/**
+ * The table of idempotency keys is shared out among callers. This says whose share a write takes. Without ACLs, apps
+ * may still send tokens of their own.
+ */
 function ownerOf({ accessor = "", token = "" }: { accessor?: string; token?: string } = {}): string {
   return accessor !== "" || token === "" ? accessor : sha256(utf8(token)).subarray(0, 4).toHex();
 }

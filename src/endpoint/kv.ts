@@ -57,7 +57,7 @@ export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
   key: (prefix) => `kv.list:${prefix}`,
 };
 
-/** An overdue entry is left out without counting as hidden. */
+/** An entry whose TTL has passed is left out, but does not count as hidden by ACLs. */
 function* shownEntries(
   entries: Iterable<KVEntry>,
   expiry: Expiry,

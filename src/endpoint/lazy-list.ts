@@ -23,7 +23,7 @@ export interface LazyList<R> {
   readonly rows: IterableIterator<unknown>;
 }
 
-/** The visible entries under a prefix that are not overdue, each turned into a row. */
+/** The visible entries under a prefix, each turned into a row. Those whose TTL has passed are left out. */
 export function lazyEntries<R>(
   state: StateStore,
   prefix: string,

@@ -1,5 +1,6 @@
-// How much of the store a token's rights reach. On storage every row that is read is billed, so this is settled before
-// the work. It only saves work: `needs` and `visible` still decide every request.
+// How much of the store a token's rights reach. Where the store is kept in a Durable Object's storage, every row that
+// is read is billed. So a server finds out first what the token could see at all, and does not read the rest. This only
+// saves work: `needs` and `visible` still decide every request.
 import { RESOURCES } from "../acl/policy.ts";
 import { type Resource, type Rights, toRead } from "../acl/rights.ts";
 import type { KeySpan } from "../state/storage/narrowed-map.ts";

@@ -16,7 +16,10 @@ import { keep } from "./acl-filter.ts";
 
 const TTL_MAX_NS = 24 * 3600e9;
 const STRICT_TTL_MIN_MS = 1000;
-/** The longest lock delay must cover it, with the margin for drift. */
+/**
+ * A strict session's lock delay must cover its TTL and a margin for clock drift, and a lock delay lasts a minute at
+ * most.
+ */
 const STRICT_TTL_MAX_MS = 50_000;
 
 /** The session fields that a client may set. The receiving agent fills in the node and its serfHealth check. */

@@ -1,5 +1,5 @@
-// Reads the trees of a transaction in steps, and limits their size. Only visible keys count, because a limit on the
-// others would reveal how many there are.
+// Reads the keys that a transaction's `get-tree` operations select, in steps, and limits their size. Only keys that the
+// token may see count, because a limit on the others would reveal how many there are.
 import type { Rights } from "../acl/rights.ts";
 import { isOverdue } from "../state/kv-deadlines.ts";
 import { NarrowedMap } from "../state/storage/narrowed-map.ts";

@@ -1,5 +1,6 @@
-// Queries whose work grows with the store. Each takes a snapshot, and then authorizes, narrows and sums up its rows in
-// steps. Rights come first, so a filter expression never runs on a hidden row.
+// A wide read is a query whose work grows with the store, such as the list of all nodes. Done at once, it would hold up
+// the server's other requests. So each takes a snapshot, and then authorizes, narrows and sums up its rows in steps.
+// Rights come first, so a filter expression never runs on a hidden row.
 import { ALL_RIGHTS, type Rights } from "../acl/rights.ts";
 import type { StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";

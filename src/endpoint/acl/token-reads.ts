@@ -40,7 +40,10 @@ export const isInReach = (token: StoredToken | null, { forwarded }: ForPrimary):
 const seesSecrets = (rights: Rights): boolean => rights.allows("acl", "", "write");
 const hidden = (token: StoredToken): StoredToken => ({ ...token, SecretID: HIDDEN_SECRET });
 
-/** Making a synthetic policy takes about as long as handling this many rows. */
+/**
+ * A synthetic policy is the one that an identity or a template stands for. Making one takes about as long as handling
+ * this many rows.
+ */
 const SYNTHETIC_ROWS = 32;
 
 const rolesOf = (state: StateStore, token: StoredToken): AclRole[] =>
@@ -138,7 +141,7 @@ function servicesOf({ ServiceIdentities = [], TemplatedPolicies = [] }: AclGrant
   ];
 }
 
-/** It reads the store at once, and leaves the synthetic policies to the work. */
+/** Adds a token's policies and roles. It reads the store at once, and makes the synthetic policies later, in steps. */
 function expand(state: StateStore, token: StoredToken, roles: readonly AclRole[]): Work<TokenDetails> {
   const ExpandedRoles = roles.map((role) => withCurrentLinks(state, role));
   const owners = [token, ...roles];
