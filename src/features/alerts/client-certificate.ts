@@ -1,4 +1,5 @@
-// A client agent has no receivers. So it tells the leader of a certificate that is not renewed, with a tag in the pool.
+// A client agent sends no alerts itself. So if its TLS certificate is about to expire, it sets a tag on its member in
+// the gossip pool. The leader reads that tag and sends the alert.
 import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { FeaturePart } from "../../http/feature.ts";

@@ -1,5 +1,6 @@
-// A client agent can be alive in the pool and still serve nobody. It tells the leader so with a tag, which needs
-// neither a server's port nor a token.
+// A client agent can be alive in the gossip pool and still serve nobody, for example because its token was deleted. It
+// then sets a tag on its member, which the leader turns into an alert. Unlike a call, a tag needs neither a server's
+// port nor a token.
 import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { FeaturePart } from "../../http/feature.ts";
@@ -9,7 +10,7 @@ import { hasLostAddress } from "../init/own-address.ts";
 
 /** Its value is a `Trouble`. It exists only while that lasts. */
 export const TROUBLE_TAG = "trouble";
-/** An earlier one hides a later one. */
+/** What can be wrong with a client agent. If several apply, the tag has the first in this list. */
 export type Trouble = "address" | "servers" | "agent-token" | "dns-token" | "registrations";
 
 const CHECK_MS = 30_000;

@@ -21,7 +21,10 @@ const SHORT_LIFE_MS = 600_000;
 /** A service that returns within this time has restarted. */
 const RESTART_MS = 60_000;
 
-/** The life of one service. Times are epoch milliseconds, and 0 stands for none or unknown. */
+/**
+ * The life of one service: from its first instance (`bornMs`) until it loses its last (`goneMs`). Times are epoch
+ * milliseconds, and 0 stands for none or unknown.
+ */
 interface Life {
   name: string;
   bornMs: number;

@@ -1,5 +1,6 @@
-// Finds the problems of nodes and services with the page's model (src/causes). The model gets only the rows that do not
-// pass, and a count of the others, so its memory and its work grow with the trouble and not with the catalog.
+// Finds the problems of nodes and services with the model that the web UI uses too (src/causes). The model gets only
+// the failing checks and the instances that they affect, and a count of the other instances. So its memory and its work
+// grow with the trouble and not with the catalog.
 import { type Catalog, CatalogBuilder, type CatalogRow, type CheckRow, entry } from "../../../causes/catalog.ts";
 import { type CatalogGroup, outOf, sizeOf } from "../../../causes/catalog.ts";
 import { type HealthProblem, problemOfNode, problemsOfService, sentencesOf } from "../../../causes/problems.ts";
@@ -187,7 +188,7 @@ function notImproved(finding: AlertFinding, worst: AlertFinding, alert: StoredAl
   return { ...finding, wanted };
 }
 
-/** A node's failure has taken over the service's problem. That is no recovery. */
+/** True if the service's problem is reported as that of a failed node instead. That is no recovery. */
 const isHidden = (service: CatalogGroup): boolean =>
   service.instances.some(({ status, checks }) => status === "hit" && checks.length > 0) ||
   (service.counts.hit > 0 && outOf(service) === sizeOf(service));

@@ -13,7 +13,10 @@ export interface AlertFinding extends Pick<
   readonly wanted: ReadonlyMap<string, AlertSeverity>;
   /** Absent for the datacenter's own trouble. */
   readonly problem?: HealthProblem;
-  /** The times of a cause that returns add up. The default is the summary. */
+  /**
+   * Names what fails, such as an outage or one instance. If a cause ends and soon returns, its earlier time still
+   * counts towards the alert. The default is the summary.
+   */
   readonly causes?: readonly string[];
   /** The causes that share this alert. Each new one sends a message. */
   readonly shared?: readonly SharedCause[] | undefined;

@@ -1,6 +1,9 @@
-// Decides when an alert opens, changes and closes. It compares what is wrong with what each receiver was told. Each
-// difference starts a clock, and is recorded if it still exists when that clock runs out. A cause that returns
-// continues its time, less the length of the break.
+// Decides when an alert opens, changes and closes. A subject is a node, a service, or one kind of the datacenter's own
+// trouble. For each subject, the machine compares what is wrong with it (its finding) with what each receiver was told.
+//
+// Each difference starts a clock, and is recorded if it still exists when that clock runs out: after the setting
+// `after` if things got worse, and after `clear_after` if they got better. If a cause ends and returns, as with a
+// flapping check, it continues its time, less the length of the break.
 import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
 import { type AlertFinding, type FindingOutcome, rankOf, type SharedCause } from "./finding.ts";

@@ -108,7 +108,10 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
   };
 }
 
-/** With a `Was`, servers would resolve the alert at Alertmanager. */
+/**
+ * The fields of a message about new causes, whose severity is unchanged. `Was` must be empty: otherwise the request to
+ * Alertmanager would also resolve the alert that has this severity.
+ */
 function aboutNewCauses(
   { added, finding }: Decision,
   summary: string,

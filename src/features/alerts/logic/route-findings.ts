@@ -26,7 +26,7 @@ export const isAboutRoutes = ({
 /** What the routes of a store add to its findings. */
 export interface RouteFindings {
   readonly problems: readonly RouteProblem[];
-  /** See `RouteProblems`. */
+  /** For each problem whose failover is not known to work, what it would be if that failed too. */
   readonly atWorst: ReadonlyMap<RouteProblem, RouteProblem>;
   /** For open alerts whose routes are too large to check, or now lead elsewhere. Neither is a recovery. */
   readonly unknown: readonly FindingOutcome[];

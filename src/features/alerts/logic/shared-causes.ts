@@ -11,7 +11,7 @@ export interface AlertClocks {
 /** Whether a clock belongs to this file. It never runs out. */
 export const isMark = (clock: string): boolean => clock.startsWith("told ") || clock.startsWith("ended ");
 
-/** It has no spaces. */
+/** Names a cause within the name of a clock, whose parts are divided by spaces. So it has none. */
 export const idOf = ({ kind, name }: SharedCause): string => `${kind}/${name.replace(/\s/g, "_")}`;
 
 const markOf = (cause: SharedCause): string => `told ${idOf(cause)} 0`;

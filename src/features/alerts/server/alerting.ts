@@ -37,8 +37,7 @@ export class Alerting implements ServerPart {
   readonly #stopping = new AbortController();
   readonly #timers: { beat?: Timer; poll?: Timer } = {};
   #leading: Leading | null = null;
-  /** Set while this server leads, but the group's format version has no alerts yet. */
-  /** Sends what the log cannot take. */
+  /** Sends the alerts that cannot go through the log: that this server has no leader, or no room on its disk. */
   #unrecorded: Unrecorded | null = null;
   #lacksSpace = false;
   #diskAtMs = -Infinity;
@@ -219,7 +218,7 @@ export class Alerting implements ServerPart {
       this.#beatAtMs = timers.now + (this.#isBeatOwed ? BEAT_RETRY_MS : MINUTE_MS);
       this.#minutes?.take(timers.now);
       this.#planBeat();
-      // Its silence must reveal that alerts do not work.
+      // While alerts do not work, the heartbeat stays silent, so that whoever watches it notices.
       if (this.#isBeatOwed) return;
       const { error } = await send(agent, { url: settings.heartbeatUrl, headers: [], body: "" }, this.#stopping.signal);
       if (error === "" || this.#stopping.signal.aborted) return;

@@ -1,4 +1,5 @@
-// Looks in the journal for the change just before a service failed, as the page does. It reads names and never values.
+// Looks in the journal for the change just before a service failed, as the web UI does, so that the alert can name it.
+// It reads names and never values.
 import type { Agent } from "../../../agent/agent.ts";
 import { type ChangeLine, changeBefore, changeOf, HINT_MS, type ChangesRow, leadOf } from "../../../causes/changes.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";

@@ -13,7 +13,7 @@ import type { AlertHost, AlertStore } from "./host.ts";
 import { AlertOutbox } from "./outbox.ts";
 import { ownEnding } from "./own-trouble.ts";
 
-/** The alerts of one ledger. */
+/** The alerts of one ledger, which is the store that keeps them: the replicated one, or that of `unrecorded.ts`. */
 export class AlertDispatcher {
   readonly machine: AlertMachine;
   readonly outboxes: Map<string, AlertOutbox> = new Map();

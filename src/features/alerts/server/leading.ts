@@ -121,7 +121,7 @@ export class Leading {
     if (!this.#isLooking) this.#plan();
   }
 
-  /** What decides which alerts exist. It has no secrets. */
+  /** The settings that decide which alerts exist, as the key of the row in `#looked`. It has no secrets. */
   get #wishes(): string {
     const { isEnabled, datacenters } = this.#routing;
     const receivers = this.#host.settings.receivers.map(({ name, severity, services }) => [name, severity, services]);
@@ -209,7 +209,7 @@ export class Leading {
     return { ...finding, wanted };
   }
 
-  /** Looks again when the alert of a removed service has had its day. */
+  /** The alert of a removed service ends after a day for some receivers (`lapsesAtMs`). This plans a look for then. */
   #planLapse(): void {
     const { agent, settings } = this.#host;
     const times = agent.server.state.alerts().map((alert) => lapsesAtMs(alert, settings.receivers));

@@ -6,7 +6,7 @@ import { REST_MS } from "../../../server/federation/primary-and-replicators.ts";
 import type { BrokenLink } from "../../../types/broken-link.ts";
 import type { OwnTrouble, SharedCause } from "../logic/finding.ts";
 
-/** Each has its own effect or remedy. */
+/** The ways in which a link can be broken. Each has its own effect or remedy, and so counts as a cause of its own. */
 const CAUSES: readonly (readonly [kind: string, applies: (link: BrokenLink) => boolean])[] = [
   ["link", () => true],
   ["link-acls", ({ Kinds }) => Kinds.includes("acl")],

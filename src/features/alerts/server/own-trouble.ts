@@ -1,5 +1,6 @@
-// The datacenter's own trouble: its failure tolerance, its backup and its servers' certificates.
-// `logic/shared-causes.ts` reads the names back from these sentences.
+// The datacenter's own trouble: its failure tolerance, its backup, its servers' certificates and what client agents
+// announce. A new leader looks for these sentences in an open alert's summary, to tell which causes were sent already
+// (`logic/shared-causes.ts`).
 import type { Agent } from "../../../agent/agent.ts";
 import { count, someOf } from "../../../causes/words.ts";
 import { decode, encode } from "../../../codec/value.ts";

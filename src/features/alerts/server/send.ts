@@ -11,7 +11,7 @@ import type { Post } from "../logic/formats.ts";
 /** How long a receiver may take. */
 export const SEND_MS = 10_000;
 const RETRY_AFTER_MS_MAX = 3_600_000;
-/** A proxy answers these while its service is being deployed or is busy. */
+/** Statuses that are worth a retry: a proxy answers these while its service is being deployed or is busy. */
 const PASSING_STATUSES: ReadonlySet<number> = new Set([404, 408, 425, 429]);
 
 /** The result of one request. */

@@ -1,5 +1,6 @@
-// The trouble that the log cannot take: no leader, or no room. Each server sends it by itself, and keeps its open
-// alerts in a file, so that they close after a restart.
+// Alerts are normally recorded in the replicated log, and sent by the leader. That cannot work when the trouble is that
+// there is no leader, or no room on the disk. Each server sends those two alerts by itself, and keeps its open ones in
+// a file, so that they close after a restart.
 import { count, someOf } from "../../../causes/words.ts";
 import type { AlertRecord } from "../../../state/commands/alert.ts";
 import { StateStore } from "../../../state/store.ts";
