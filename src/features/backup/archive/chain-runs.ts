@@ -1,4 +1,5 @@
-// Puts the runs of a timeline into one line, and says what is missing between them and at the end.
+// Each leadership and each snapshot starts a new run in the archive, so a datacenter's log is spread over many runs.
+// This puts the runs of one timeline (format.ts) into one line, and says what is missing between them and at the end.
 import type { Archive } from "./archive-and-encryption.ts";
 import { countObjects } from "./find-gaps.ts";
 import { ArchiveDamaged, asDamage, pieceName, type LogPosition, type RunRecord, runName } from "./format.ts";
@@ -13,7 +14,10 @@ import {
   type ArchiveSurvey,
 } from "./list-contents.ts";
 
-/** The first pieces of a run. An old leader may have stored more after its successor had taken over. */
+/**
+ * The part of a run that belongs to the line: its first `pieces` pieces of log. That may not be all, because an old
+ * leader may have stored more after its successor had taken over.
+ */
 export interface Stretch {
   readonly run: ArchiveRun;
   readonly pieces: number;

@@ -1,5 +1,6 @@
-// Counts numbered objects, and finds holes among them. A listing sees past any hole but may be out of date, and asking
-// for a name is current but sees only that name. So both are used.
+// Counts the numbered objects of an archive, such as the pieces of a log, and finds holes among them. The storage's
+// listing sees past any hole but may be out of date. Asking for a name is current, but sees only that name. So both are
+// used.
 import type { Archive } from "./archive-and-encryption.ts";
 import { ArchiveDamaged } from "./format.ts";
 

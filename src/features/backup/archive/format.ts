@@ -1,4 +1,6 @@
-// The objects of an archive and their names. Later versions must keep reading this format: see DESIGN.md.
+// The objects of an archive and their names. A run is what one leader writes from one starting point: perhaps a
+// snapshot, in parts, and then the log, in pieces. A timeline is the history of one datacenter, under a random id that
+// a rebuilt datacenter does not share. Later versions must keep reading this format: see ../DESIGN.md.
 import { OperationalError } from "../../../types/error.ts";
 
 /** The state after one entry of the log. */

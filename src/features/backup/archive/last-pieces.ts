@@ -1,5 +1,6 @@
-// Keeps the last pieces of runs for one survey. Several steps of a restore need the header of such a piece, and the
-// replay then needs its entries. Each would otherwise fetch a megabyte again.
+// Caches the last piece of log of each run, for one survey of the archive (list-contents.ts). Several steps of a
+// restore need the header of such a piece, and the replay then needs its entries. Each would otherwise fetch a megabyte
+// again.
 import type { Archive, Unpacked } from "./archive-and-encryption.ts";
 import type { PieceHeader } from "./format.ts";
 

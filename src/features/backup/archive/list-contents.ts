@@ -1,4 +1,6 @@
-// Finds out what an archive holds. It needs no key. A listing helps, but runs and their pieces are also numbered.
+// Finds out what an archive holds: its runs (format.ts), which of them can be restored, and what is damaged. It needs
+// no key. The storage's listing helps, but may be stale or absent. So runs and their pieces are numbered, and are also
+// asked for by name.
 import type { Archive, Unpacked } from "./archive-and-encryption.ts";
 import { checkObjects, countObjects } from "./find-gaps.ts";
 import {

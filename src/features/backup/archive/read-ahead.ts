@@ -1,5 +1,5 @@
-// Reads numbered objects in order, and asks for the next ones meanwhile. The storage decides how many of them its link
-// carries at once.
+// Reads an archive's numbered objects in order, and asks for the next ones meanwhile. The storage decides how many of
+// them it downloads at once.
 import type { Ahead } from "../../../types/object-storage.ts";
 
 /** A day has up to 8,640 small pieces, so the time for a round trip would otherwise dominate. */
@@ -33,7 +33,7 @@ export class ReadAhead<Item> {
     return this.#ahead.shift()!.item;
   }
 
-  /** Gives up what has not been asked for, so that it does not take up the link. */
+  /** Gives up the objects that `next` has not returned yet, so that they take no more bandwidth. */
   stop(): void {
     for (const { giveUp } of this.#ahead.splice(0)) giveUp();
   }

@@ -29,7 +29,7 @@ export interface ReplayOptions extends PlayOptions {
    * Without `timeline`, that includes the datacenters from which this one was rebuilt.
    */
   readonly since?: Moment | undefined;
-  /** The word of the datacenter that asks. Its timeline is preferred, and must reach as far as it says. */
+  /** What the running datacenter says about its backup. Its timeline is preferred, and must reach as far as it says. */
   readonly claim?: BackupClaim | undefined;
 }
 

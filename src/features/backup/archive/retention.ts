@@ -1,4 +1,5 @@
-// Deletes the runs of a timeline that are no longer needed. Their records stay, so that no number is used twice.
+// Deletes the runs of a timeline (format.ts) that are older than the backups that must be kept. The small record that
+// starts each run stays, so that no run number is used twice.
 import type { Archive } from "./archive-and-encryption.ts";
 import { countObjects } from "./find-gaps.ts";
 import {
@@ -73,9 +74,9 @@ function oldestNeeded(found: ArchiveSurvey, timeline: string, retention: Retenti
 }
 
 /**
- * The age of the first of these runs, as far as the snapshots since bear it out. Each stands for at most one interval,
- * so a number of them always stays. A long pause may be a jump of the clock: one between snapshots counts for nothing,
- * and neither does one since the last.
+ * The age of the first of these runs, counted by the snapshots since. By the clock alone, a jump ahead would expire
+ * everything. So each snapshot adds at most one interval, and a number of them always stays. A pause of over two
+ * intervals may be such a jump: the first counts for nothing, and neither does one since the last snapshot.
  */
 function countedAgeMs(runs: readonly ArchiveRun[], everyMs: number, nowMs: number): number {
   const times = runs.filter(({ manifest }) => manifest !== null).map(({ record }) => record.start.atMs);

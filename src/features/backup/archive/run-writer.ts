@@ -1,4 +1,5 @@
-// Writes one run. It replaces none of its objects, and notices when the storage loses one that it had acknowledged.
+// Writes one run: what one leader adds to the archive from one starting point. It replaces none of the run's objects,
+// and notices when the storage loses one that it had acknowledged.
 import { encode } from "../../../codec/value.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { NO_KEY } from "../../../types/backup.ts";

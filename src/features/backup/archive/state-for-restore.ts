@@ -1,4 +1,4 @@
-// Turns a replayed store into the state that a restore sends to the servers.
+// Turns a store that was replayed from an archive into the snapshot that a restore sends to the servers.
 import { FrameWriter } from "../../../codec/snapshot-frame.ts";
 import { encode } from "../../../codec/value.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";

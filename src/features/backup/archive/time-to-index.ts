@@ -16,7 +16,7 @@ export interface SearchStart {
   readonly isCertain: boolean;
 }
 
-/** The course of the clock in a stretch. */
+/** What the leader's clock did in a stretch of log: its last time, and between which times it went back. */
 interface Course {
   lastMs: number;
   setBack: SetBack;
@@ -27,7 +27,10 @@ interface Found extends Course {
   readonly isWhole: boolean;
 }
 
-/** Version 0.2.0 did not note jumps, so its pieces have to be read. This is more than two days of a busy log. */
+/**
+ * The most pieces that are read in search of a jump of the clock, which version 0.2.0 did not note in their headers.
+ * This is more than two days of a busy log.
+ */
 const SEARCHED_PIECES_MAX = 20_000;
 
 /** Follows the clock through more times. */

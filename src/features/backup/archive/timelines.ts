@@ -1,4 +1,6 @@
-// Tells the timelines of an archive apart: which one a reader means, and which of them are being written side by side.
+// A timeline is the backed-up history of one datacenter, under a random id. An archive has several if a datacenter was
+// rebuilt, or if a copy of it, as in a restore drill, writes to the same place. This tells them apart: which one a
+// reader means, and which of them are being written side by side.
 import { OperationalError } from "../../../types/error.ts";
 import type { Moment } from "../../../util/moment.ts";
 import type { Archive } from "./archive-and-encryption.ts";
@@ -8,7 +10,9 @@ import { pathOf, type Stretch } from "./chain-runs.ts";
 import { startOf } from "./apply-log.ts";
 import { countPieces, endOf, type ArchiveRun, runsOf, type ArchiveSurvey } from "./list-contents.ts";
 
-/** A timeline without keys counts as a datacenter that waits for its restore, until it is this old. */
+/**
+ * A timeline with an empty KV store counts as a rebuilt datacenter that waits for its restore, until it is this old.
+ */
 const BLANK_MS = 86_400_000;
 
 /** The timeline to read. It is the reader's own if it belongs to the datacenter that asks, or to its past. */

@@ -46,7 +46,7 @@ export function whileReading<T>(
   return withProgress(io, () => ({ label: "Reading the backup", bytes: receivedBytes?.() }), work);
 }
 
-/** With a URL, the archive can be read without the agent. */
+/** How long to wait for the agent if a URL is given. The archive can then be read without the agent. */
 const ASK_MS = 10_000;
 
 /**

@@ -11,7 +11,11 @@ export interface AskedDatacenter {
   readonly own: string;
 }
 
-/** A known datacenter is chosen even while it is down, so that an outage redirects no restore. @throws ClientError */
+/**
+ * Chooses the named datacenter if the agent knows it, and otherwise the agent's own. A known one is chosen even while
+ * it is down, or its outage would send a restore to the agent's own datacenter.
+ * @throws ClientError
+ */
 export async function askedDatacenter(call: Invocation, options: RequestOptions = {}): Promise<AskedDatacenter> {
   const named = call.flags.string("datacenter").toLowerCase();
   const local = await call.clientIn("");

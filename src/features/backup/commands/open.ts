@@ -11,7 +11,7 @@ export async function openBackup(call: Invocation): Promise<number> {
   const { io, flags } = call;
   // Not the usual port, because the machine may run an agent too.
   const http = flags.number("http-port", 8700);
-  // DNS cannot ask for a secret.
+  // DNS is off unless a port is given, because it cannot ask for a token, and so answers every local user.
   const dns = flags.has("dns-port") ? [flags.number("dns-port")] : [];
   if ([http, ...dns].some((port) => port < 1 || port > 65_535))
     throw new UsageError("A port must be between 1 and 65535");

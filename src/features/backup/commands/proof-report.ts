@@ -1,4 +1,5 @@
-// Says what the end of an archive was checked against, and what could not be proven.
+// A replay shows that a state once existed, but not that it is the newest: the archive may have lost its last objects.
+// So the `backup` commands say what the end of the archive was checked against, and what could not be proven.
 import type { Invocation } from "../../../cli/command.ts";
 import { ArchiveDamaged } from "../archive/format.ts";
 import { absence, checkedEnd } from "../archive/chain-runs.ts";

@@ -13,7 +13,10 @@ import type { Prover } from "./prover.ts";
 
 const HOUR_MS = 3_600_000;
 const RETRY_MS = 15_000;
-/** Another leader notices a new timeline within a minute, and leaves a note. */
+/**
+ * When a new leader looks again for other datacenters that write to its archive. The leader of such a datacenter
+ * notices a new timeline within a minute, and then writes its `seen` object.
+ */
 const NOTICED_MS = 90_000;
 
 /** The maintenance of one leadership. */

@@ -1,4 +1,6 @@
-// Runs proofs on this server, in a process of its own, and asks other servers to run them.
+// A proof restores a new snapshot and the log before it in memory, and compares the state hash (../archive/proof.ts).
+// The leader asks the other servers to run it, and runs it itself only if none of them can. A server does so in a
+// separate process.
 import { decode, encode } from "../../../codec/value.ts";
 import type { ArchivePlace } from "../../../platform.ts";
 import type { Peer, PeerDispatcher } from "../../../rpc/wire/peer-calls.ts";

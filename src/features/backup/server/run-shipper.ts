@@ -1,4 +1,5 @@
-// Drives the shipper of one leadership: feeds it the applied entries, and carries out its jobs on the archive.
+// Drives the shipper (../archive/shipper.ts), the machine that decides what a leader writes to the backup archive next.
+// For one leadership, this feeds it the applied entries, and carries out its jobs on the archive.
 import { decode, encode } from "../../../codec/value.ts";
 import { shownUrl } from "../../../config/backup.ts";
 import { MachineHost } from "../../../host/machine-host.ts";
@@ -71,7 +72,10 @@ export class Shipping {
   readonly #term: number;
   /** The state and the log at the start. The log may be compacted before the end of the archive is found. */
   readonly #before: { end: LogPosition; restoredIndex: number; baseTerm: number | null; entries: LogEntry[] };
-  /** Released entries would be lost in such a compaction, so they are read back at the start. */
+  /**
+   * Raft drops the data of large entries from memory (releases them), and such a compaction would remove it from the
+   * disk too. So it is read back at the start.
+   */
   readonly #readingBack: Promise<void>;
   #writer: RunWriter | null = null;
   #captured: Captured | null = null;
@@ -259,7 +263,10 @@ export class Shipping {
     if (this.#newestRun > known) this.#needsMaintenance();
   }
 
-  /** The backup is whole without it, and the next audit tries again. */
+  /**
+   * Notes in `head` how far the log reaches. A failure is only counted: the backup is whole without it, and the next
+   * audit tries again.
+   */
   #writeHead(writer: RunWriter): Promise<void> {
     return writer.writeHead().catch((error: unknown) => this.#host.countFailure(messageOf(error)));
   }
