@@ -47,7 +47,7 @@ async function fetchSettings(
       (error: unknown) => retry(error, failures),
     );
     if (!welcome) continue;
-    // Servers may name addresses, but must not make this agent use its cloud credentials.
+    // Servers may name addresses, but no cloud auto-join (`provider=…`), which would use this agent's credentials.
     const retry_join = [welcome.settings?.["retry_join"] ?? []].flat().filter((entry) => !/[={]/.test(String(entry)));
     const settings = `${JSON.stringify({ ...welcome.settings, retry_join }, KEYS, 2)}\n`;
     await saveCertificate(blobs, config, { ...welcome.issued, key });

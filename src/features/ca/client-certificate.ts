@@ -25,9 +25,11 @@ import { clockFloor, leafRenewalTime } from "./service-certificates.ts";
 import type { Issued, SigningRequest } from "./signing-request.ts";
 
 const WATCH_MS = 600_000;
-/** Prevents a busy loop if this agent's clock is far ahead. */
+/** The least time between two renewals. It prevents a busy loop if this agent's clock is far ahead. */
 const RENEWAL_GAP_MS = 5000;
-/** After a rotation, renewals are spread to avoid a burst of handshakes and the rate limit. */
+/**
+ * After a root rotation, each agent renews at a random time, to avoid a burst of handshakes and the CA's rate limit.
+ */
 const SPREAD_MS = 10_000;
 const SPREAD_MS_PER_MEMBER = 50;
 const FAILURES_BEFORE_ENROLLING = 2;
@@ -48,6 +50,7 @@ export class ClientCertificate {
   readonly #stopping = new AbortController();
   #held: CertificateWithKey | null = null;
   #renewAtMs = 0;
+  /** If the clock goes back to before this time, the certificate is not valid yet, and is renewed. */
   #floorMs = 0;
   #hasLoadFailed = false;
   #isStarted = false;

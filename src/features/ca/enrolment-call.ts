@@ -1,5 +1,6 @@
-// The call by which a client agent without a certificate reaches a server. With auto_encrypt it is an ordinary sealed
-// call. With auto_config the agent has no gossip key yet, so it sends an introduction, which only TLS protects.
+// The call by which a client agent asks a server for its first certificate. With auto_encrypt it is an ordinary sealed
+// call. With auto_config the agent has no gossip key yet, so it cannot seal. It sends an "introduction" instead: its
+// intro token (a JWT) and its signing request, which only TLS protects.
 import { CloudAddresses, type CloudLog, type CloudPlatform } from "../../agent/pool/cloud-addresses.ts";
 import { splitHostPort, withPort } from "../../agent/pool/member-address.ts";
 import { decode, encode } from "../../codec/value.ts";
@@ -13,7 +14,7 @@ import { backoffMs } from "../../util/backoff.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { type Issued, newSigningRequest } from "./signing-request.ts";
 
-/** Covers a leader election and the creation of the CA. */
+/** The timeout of the call. It leaves time for a leader election and the creation of the CA. */
 export const ENROLL_MS = 15_000;
 
 const INTRODUCTION = utf8("introduction/1\n");

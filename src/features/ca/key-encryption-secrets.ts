@@ -125,7 +125,10 @@ export class CaSecrets {
     return secret;
   }
 
-  /** A caller can claim any id. The reply is therefore encrypted for whoever listens at that server's Raft address. */
+  /**
+   * Gives a secret to another server. A caller can claim any server's id, so this server calls that server's Raft
+   * address to agree on a key, and encrypts the reply with it. An impostor cannot read the reply.
+   */
   async #handOver(callerId: string, id: string): Promise<Uint8Array> {
     const peer = this.#otherServers.find((each) => each.id === callerId);
     if (peer === undefined)

@@ -21,7 +21,10 @@ export function termsUntil(source: Source, notAfterMs: number): Terms {
 export const renewalTime = ({ NotBeforeMs, NotAfterMs }: StoredRoot): number =>
   NotBeforeMs + (NotAfterMs - NotBeforeMs) * RENEW_AFTER_FRACTION;
 
-/** A root's own certificate. Agents must not take what a company's other CAs have signed for this CA's work. */
+/**
+ * The first certificate of a chain. A configured root may be followed by its issuers, such as a company's CA. Agents
+ * must not trust those, or they would accept whatever else the company has signed.
+ */
 export const withoutIssuers = (pem: string): string => pem.split(/(?=-----BEGIN)/)[0] as string;
 
 /** Generates a root, or checks the one in the settings. @throws OperationalError if that one is unusable. */

@@ -27,7 +27,9 @@ export interface CaChange {
   readonly force: boolean;
 }
 
-/** Timers are monotonic, while certificates expire by the wall clock. */
+/**
+ * The longest wait between two looks at the roots. Timers are monotonic, while certificates expire by the wall clock.
+ */
 const MAINTENANCE_MS_MAX = 3_600_000;
 const RETRY_MS = 1000;
 const RETRY_MS_MAX = 300_000;
@@ -143,7 +145,7 @@ export class ServerCa {
     return { ...settings, shown: settings.filled };
   }
 
-  /** All servers derive the same id. A read can therefore name it without creating the CA. */
+  /** The cluster ID for a new CA. All servers derive the same one, so a read can name it without creating the CA. */
   get #derivedId(): string {
     const { config, serverRole } = this.#agent;
     return (

@@ -1,5 +1,6 @@
-// The certificates that an agent holds for services. Keys are generated here and kept in memory only. Requests drive
-// the renewals, each with its own token, so an idle agent does no work.
+// The certificates that an agent holds for services. Keys are generated here and kept in memory only. No timer renews a
+// certificate: a request that finds it due does, with that request's token. So an idle agent does no work.
+//
 // https://developer.hashicorp.com/consul/api-docs/agent/connect#service-leaf-certificate
 import type { Agent } from "../../agent/agent.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "../../rpc/answer.ts";
@@ -27,7 +28,7 @@ interface Entry {
   /** The index of the roots that this certificate was last checked against. */
   rootsIndex: number;
   renewAtMs: number;
-  /** See `clockFloor`. */
+  /** If the clock goes back to before this time, the certificate is not valid yet, and is renewed. */
   floorMs: number;
 }
 

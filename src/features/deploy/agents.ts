@@ -1,4 +1,5 @@
-// The agents that a command may use. An instance lives at one of them, so each address must always mean the same one.
+// Talks to the agents that -http-addr lists. An instance is registered at one agent, so an address must always lead to
+// the same agent, and not to a load balancer. This file checks that, and finds the agent that has an instance.
 import { CliError, type Invocation } from "../../cli/command.ts";
 import type { CommandClient } from "../../client/command-client.ts";
 import { addressOf } from "../../client/registration/place.ts";
@@ -9,10 +10,13 @@ import { hasLapsed, isSilentSinceRestart, markIn } from "../../types/heartbeat-c
 import { AGENT_HEADER } from "../../types/instance-headers.ts";
 import { limited, mayPass, type Means, ownCheckOf } from "./catalog.ts";
 
-/** Twelve connections miss a balancer that picks among two agents at random once in 2,000 times. */
+/**
+ * To detect a load balancer, `LANES` loops at once each open `TRIES_PER_LANE` connections. Twelve connections miss a
+ * balancer that picks among two agents at random once in 2,000 times.
+ */
 const LANES = 4;
 const TRIES_PER_LANE = 3;
-/** An old copy is removed with the next heartbeat. */
+/** How often to look again if two agents have an instance. After a move, the next heartbeat removes the old copy. */
 const MOVE_TRIES = 3;
 
 /** An instance as one agent has it. */
@@ -79,7 +83,9 @@ export async function onlyCopyOf(means: Means, id: string, outer: AbortSignal): 
   }
 }
 
-/** An agent that restarts brings back a copy that has moved meanwhile. */
+/**
+ * True for a copy that gets no heartbeats from `run`. An agent that restarts brings back a copy that has moved away.
+ */
 function isAbandoned(copy: LocalCopy): boolean {
   const { Notes, Output = "" } = ownCheckOf(copy) ?? {};
   return markIn(Notes) !== undefined && (hasLapsed(Output) || isSilentSinceRestart(Output));

@@ -52,7 +52,7 @@ export const maintenanceOf = ({ Service, Checks }: Checked): string | undefined 
 export const ownCheckOf = ({ Service, Checks }: Checked): HealthCheck | undefined =>
   Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`);
 
-/** What tells the process of `run` behind an instance from all others. Undefined for other instances. */
+/** An instance's mark: the random ID of the `run` process that has registered it. Undefined for other instances. */
 export const markOf = (instance: Checked): string | undefined => markIn(ownCheckOf(instance)?.Notes);
 
 /** Such as "web-1 on n1". */

@@ -1,4 +1,9 @@
-// The record of a program under `run`, at one agent or at one of several. DESIGN.md says what outlives the program.
+// The registration of a program under `run`, at one agent or at one of several. DESIGN.md says what outlives the
+// program.
+//
+// With several agents, the instance moves to another if its agent fails. A "copy" is its registration at one agent, and
+// its "home" is the agent that has it at present. Each `run` process puts a random "mark" in the notes of its check.
+// That tells its copies from those of a predecessor or successor: an earlier or later process for the same instance.
 import type { CheckOutcome } from "../../check/alias.ts";
 import type { CommandClient } from "../../client/command-client.ts";
 import { atAgent, type AgentTarget } from "../../client/registration/at-agent.ts";
@@ -31,7 +36,10 @@ const STOPPED = "The program was stopped during maintenance. Its successor will 
 
 const hasEnded = (copy: AgentServiceHealth): boolean => ownCheckOf(copy)?.Name === ENDED_CHECK;
 
-/** A server that returns brings back the copies that have moved meanwhile, with a maintenance that may have ended. */
+/**
+ * True for a copy that an agent has restored at its restart, and that has had no heartbeat since. The instance may have
+ * moved meanwhile, and the maintenance that the copy shows may have ended.
+ */
 function isRevived(copy: AgentServiceHealth): boolean {
   const check = ownCheckOf(copy);
   return check !== undefined && awaitsRun(check.Name, check.Notes) && isSilentSinceRestart(check.Output);

@@ -14,9 +14,9 @@ import type { ProgramOutcome, ProgramProbe } from "./probe.ts";
 const BEATS_PER_TTL = 3;
 /** How long the look for another program on the port may delay the start. */
 const OCCUPIED_MS = 500;
-/** A program that cannot have its port has usually ended by then. */
+/** How long registering waits if the port was taken. A program that cannot listen has usually ended by then. */
 const SHARED_PORT_MS = 5000;
-/** How long the agents may be tried once the program runs. */
+/** The time limit of the test for a load balancer in front of the agents, once the program runs. */
 const LATE_TRIAL_MS = 60_000;
 /** A check that fails for this long after the start is worth a line. */
 const QUIET_START_MS = 10_000;
@@ -189,7 +189,7 @@ export class Presence {
     });
   }
 
-  /** The program runs by now, so this can only warn. */
+  /** Warns if an address leads to different agents. The program runs already, so it is too late to refuse. */
   async #tellOfChangingAgents(): Promise<void> {
     const { service, say } = this.#options;
     this.#areAgentsTried = true;

@@ -1,5 +1,5 @@
-// Consul's agent tells the catalog about an instance only with the token that has registered it. Once that is deleted,
-// the instance would stay healthy there for good.
+// Registers an instance again when the token of `run` changes. Consul's agent syncs an instance to the catalog only
+// with the token that has registered it. Once that token is deleted, the instance would stay healthy there for good.
 import type { AgentTarget } from "../../client/registration/at-agent.ts";
 import type { ClientError, Transport } from "../../client/transport.ts";
 import type { CheckStatus } from "../../client/types.ts";

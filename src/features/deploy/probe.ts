@@ -1,4 +1,8 @@
-// The health check of a program under `run`. The command makes it, so the agent need not reach the program.
+// The health check of a program under `run`. The command runs the check itself, so the agent need not reach the
+// program.
+//
+// It also catches two mistakes, and says how to mend them: a program that listens only on 127.0.0.1 although callers
+// are given another address, and one that listens only on the node's address although it is checked at 127.0.0.1.
 import type { CheckOutcome } from "../../check/alias.ts";
 import { httpFailure, httpOutcome, tcpFailure, tcpSuccess } from "../../check/probe-outcome.ts";
 import { UsageError } from "../../cli/command.ts";

@@ -14,7 +14,7 @@ import { Presence } from "./presence.ts";
 import { probeOf } from "./probe.ts";
 import { supervise } from "./supervise.ts";
 
-/** It leaves the program 3 s of Docker's 10. */
+/** The default of -deadline. Docker kills 10 s after its stop signal, so this leaves the program 3 s. */
 const DEADLINE_MS = 7000;
 const INTERVAL_MS = 2000;
 const INTERVAL_MIN_MS = 500;

@@ -9,7 +9,10 @@ import type { Presence } from "./presence.ts";
 
 /** How long a dead agent may delay the exit. */
 const LEAVE_MS = 1000;
-/** A signal to a group also comes from a parent that passes it on. Within this time, the two count as one. */
+/**
+ * A signal to a process group may arrive twice, because a parent passes it on too. Within this time, the two count as
+ * one.
+ */
 const ECHO_MS = 500;
 
 /** The parts of one run. */
@@ -92,7 +95,10 @@ export async function supervise(means: Means, run: Supervised): Promise<Omit<Out
     );
   }
 
-  /** They would keep the port from a successor. No supervisor counts the time now, so there is always a limit. */
+  /**
+   * Stops the processes that the program has left behind, which would keep the port from a successor. Nobody has asked
+   * for this stop, so no supervisor's timeout runs, and SIGKILL always follows after a limit.
+   */
   async function stopLeftovers(child: ChildHandle, cause: string): Promise<void> {
     const names = child.running();
     if (names.length === 0) return;

@@ -1,4 +1,7 @@
 // Puts an instance into maintenance unless it is the last healthy one, also when several machines try at once.
+//
+// Two drains could each see the other's instance as healthy, and take both out. So a drain first adds an "intent" to
+// its instance: a check that always passes. It goes on only if another instance is healthy and has no earlier intent.
 // DESIGN.md says why this is safe.
 import { serviceMaintenanceId } from "../../types/maintenance.ts";
 import { CliError } from "../../cli/command.ts";
@@ -28,7 +31,7 @@ export interface DrainRequest {
   readonly isInCatalog: boolean;
   readonly reason: string;
   readonly isForced: boolean;
-  /** Such a mode is the operator's, so a failure does not end it. */
+  /** A maintenance that was on before the drain is the operator's, so a drain that fails does not end it. */
   readonly wasInMaintenance: boolean;
 }
 

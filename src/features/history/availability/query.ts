@@ -1,4 +1,5 @@
-// The last day and week of a service or an instance. It starts from the present catalog, and takes the journal back.
+// The availability of a service or an instance over the last day and week. It starts from the present catalog, and goes
+// backwards through the journal. "Taking back" a row means returning to the record as it was before that change.
 import { type Rights, toRead } from "../../../acl/rights.ts";
 import { seesNode, seesService } from "../../../endpoint/acl-filter.ts";
 import { fold, keyOf } from "../../../state/row-key.ts";
@@ -20,7 +21,7 @@ const DAY_MS = 24 * HOUR_MS;
 const WEEK_MS = 7 * DAY_MS;
 /** The work of one pass over the journal. Passing over a row counts as 1. */
 const WORK_MAX = 2_000_000;
-/** A Durable Object cannot pause. */
+/** The same limit in a Durable Object, which cannot pause a search to serve other requests. */
 const STORED_WORK_MAX = 200_000;
 const DECODE_WORK = 10;
 /** Records of the present to take in between two pauses. */

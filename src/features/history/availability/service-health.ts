@@ -1,5 +1,5 @@
-// The health of one service while the journal is taken back. Every change costs constant time, even that of a node's
-// check with thousands of instances behind it.
+// Tracks the health of one service while `query.ts` goes backwards through the journal. Every change costs constant
+// time, even that of a node's check with thousands of instances behind it.
 import { isMaintenanceId } from "../../../types/maintenance.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { AvailabilityState } from "../../../types/availability.ts";

@@ -1,4 +1,5 @@
-// Adds up the time in each state, in slices of a period that ends now.
+// A strip is the timeline of a service's availability over a period that ends now, cut into slices. This adds up how
+// long the service was in each state in each slice, from the newest backwards.
 import type { AvailabilityState, AvailabilityStrip, StateTimes } from "../../../types/availability.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
 

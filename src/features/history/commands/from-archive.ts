@@ -22,7 +22,8 @@ export async function archivedHistory(call: Invocation, subject: CommandSubject,
   const { archive, timeline, claim } = await openArchive(call, call.flags.string("archive"));
   const selection = selectionOf(subject);
   const forward = new HistoryFilter(selection, new StateStore());
-  // A service's rows can only be picked newest first, so that has to wait for the end.
+  // Which rows concern a service follows from its instances, which the filter traces back from the newest row. So these
+  // rows are picked only after the replay.
   const picksLater = selection.of === "health/service";
   // A time stands for the last write that is not after it. If a clock went back, that is known only at the end.
   const range = { after: 0, until: 0 };

@@ -24,7 +24,7 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key counts as absent, and 
 
 const LOST_ROWS_SHOWN = 20;
 const SKIPPED_SHOWN = 20;
-/** The journal cannot tell whether there were any. */
+/** The journal cannot tell whether there were keys with a TTL, so this note is printed in case there were. */
 const EXPIRING_NOTE = "Keys with a TTL have no history, so an undo does not bring them back.";
 
 interface Plan {

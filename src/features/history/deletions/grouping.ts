@@ -33,7 +33,10 @@ interface Write extends Pick<JournalEntry, "index" | "atMs" | "by"> {
   precedesGroup: boolean;
 }
 
-/** Null if the value is forgotten. The row of a large new value has only its size, so that must do for large ones. */
+/**
+ * A fingerprint of a key's value and flags, by which a move to another key is recognised. Null if the value is
+ * forgotten. The row of a large new value has only its size, so large values are compared by size.
+ */
 function contentOf(entry: KVEntry): string | null {
   if (isForgotten(entry)) return null;
   const { Flags, Value } = entry;

@@ -12,10 +12,13 @@ import { DeletionGrouper, type KeyGroup } from "./grouping.ts";
 
 /** A search ends after this many writes, or with the write that reaches ten times as many rows. */
 const WRITES_MAX = 20_000;
-/** A Durable Object cannot pause. */
+/** The same limit in a Durable Object, which cannot pause a search to serve other requests. */
 const STORED_WRITES_MAX = 2000;
 const ROWS_A_WRITE = 10;
-/** A queue deletes a key for each job. Those must not crowd out the loss of a folder, so the largest are listed. */
+/**
+ * How many deletions are listed. The largest are chosen, because a queue deletes a key for each job, and those must not
+ * crowd out the loss of a folder.
+ */
 const DELETIONS_MAX = 20;
 const EXAMPLES_MAX = 3;
 

@@ -1,4 +1,6 @@
-// The journal as the source of a stream, and how long checks have been failing.
+// The two queries behind /v1/watch/changes: a page of the journal's rows, and how long checks have been failing.
+//
+// A page may be "folded": of a key that changes often, it has only the newest rows, and a count of the others.
 import type { Rights } from "../../../acl/rights.ts";
 import { RUN_KEPT, Runs } from "../../../causes/busy-keys.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";

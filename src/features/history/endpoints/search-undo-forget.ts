@@ -245,7 +245,10 @@ export interface KeyWrite {
   readonly flags: Uint64;
 }
 
-/** An undo skips such a key. Deleting it would break the lock, and its old value would describe another holder. */
+/**
+ * True if a session has locked the key since the moment to go back to. An undo skips such a key: deleting it would
+ * break the lock, and its old value would describe another holder.
+ */
 export const hasNewHolder = (sessionNow: string | undefined, sessionThen: string | undefined): boolean =>
   sessionNow !== undefined && sessionNow !== sessionThen;
 
@@ -302,8 +305,9 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
 };
 
 /**
- * True if the folder's later changes may all be those of expiring keys that the undo does not write. A deletion does
- * not show what it deleted, so the route has asked the journal about all but the last moment.
+ * Expiring keys raise a folder's index all the time, which must not fail an undo. This is true if the changes after
+ * `cas` may all be those of expiring keys that the undo does not write. The store does not show whether a deleted key
+ * was an expiring one, so the route has asked the journal about all but the last moment.
  */
 function isUndisturbed(state: StateStore, { key, recurse, cas, writes }: UndoArgs): boolean {
   if (!recurse) return false;

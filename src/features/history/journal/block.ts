@@ -1,5 +1,8 @@
-// The encoding of journal rows. A block has two columns: the heads, which a search reads in full, and the bodies, of
-// which it decodes only those that it wants. Blocks are joined by concatenating their columns.
+// The encoding of journal rows. A row's head has its index, time, table and key. Its body has the author, and the
+// record before and after the change.
+//
+// A block has two columns: the heads, which a search reads in full, and the bodies, of which it decodes only those that
+// it wants. Blocks are joined by concatenating their columns.
 import { type DecodeOptions, ValueDecoder, encode, Encoder } from "../../../codec/value.ts";
 import type { Author } from "../../../state/command.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";

@@ -1,5 +1,6 @@
-// Storing every version in a flood of large values would double what a server writes to its disk. So there the journal
-// skips the values that were replaced within seconds. See "Brief values" in DESIGN.md.
+// If large values are overwritten many times a second (a "flood"), storing every version would double what a server
+// writes to its disk. So each top-level folder has an allowance for "brief" values, which were replaced within seconds.
+// Beyond it, the journal skips them. See "Brief values" in DESIGN.md.
 import type { RowChange } from "../../../state/table-descriptor.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { LARGE_BYTES } from "../../../util/pieces.ts";

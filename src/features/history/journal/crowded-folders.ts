@@ -1,5 +1,5 @@
-// Tells the log and `doctor` whose large values the journal has dropped. The list is stored, because a Durable Object
-// loses its memory whenever it sleeps.
+// A full journal drops old versions of large values. This tells the log and `doctor` which folders they were in. The
+// list is stored, because a Durable Object loses its memory whenever it sleeps.
 import { text, utf8 } from "../../../util/bytes.ts";
 import type { PlacedHead } from "./block.ts";
 import type { JournalHost } from "./host.ts";

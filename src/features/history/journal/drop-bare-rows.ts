@@ -1,5 +1,9 @@
-// In a long flood, even the rows without values would fill the journal. This replaces them with a note of their
-// prefix, like that of excluded keys. See "Large values" in DESIGN.md.
+// A full journal first drops large values and keeps their rows, which are then "bare". If large values keep coming,
+// even the bare rows would fill it. So this replaces many bare rows under one prefix (a "crowd") with a note that the
+// prefix was skipped, like that of excluded keys.
+//
+// Every key under that prefix loses its past. So it must not cover a "setting": a small value without a TTL. See "Large
+// values" in DESIGN.md.
 import { prefixEnd } from "../../../state/row-key.ts";
 import { ifLasting } from "../../../state/kv-deadlines.ts";
 import type { StateStore } from "../../../state/store.ts";
