@@ -1,5 +1,8 @@
-// Saves a flood of large values cheaply. Compressing them would cost more than all the rest of their writes, and they
-// soon give way anyway. See "Large values" in DESIGN.md.
+// Saves a segment cheaply during a "flood": a burst of large values that fills a segment within seconds. Compressing
+// them would cost more than all the rest of their writes, and a full journal soon drops them anyway.
+//
+// So the file is written uncompressed, and its "outline" stays in memory: its rows without the large values. To drop
+// those values later, the journal writes the outline and need not read the file. See "Large values" in DESIGN.md.
 import { lendChunk } from "../../../host/lend-chunk.ts";
 import type { Blobs } from "../../../platform.ts";
 import { isTight } from "../../../server/snapshots/restore-memory.ts";

@@ -1,5 +1,8 @@
-// A server's journal: records each applied write, cuts the rows into segments, and looks after their files. See
-// DESIGN.md.
+// A server's journal: records each applied write, cuts the rows into segments, and looks after their files.
+//
+// New rows collect in the "tail". A cut turns the tail into a segment, which leads from one state of the store to
+// another, and is saved as a file. The "chain" is the segments that lead up to the present without a gap. Only those
+// are read. See DESIGN.md.
 import type { Timer } from "../../../host/timers.ts";
 import { type HostTraits, traitsOf } from "../../../host/traits.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";

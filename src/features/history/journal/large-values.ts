@@ -1,9 +1,10 @@
-// Which large values give way in a full journal, and what remains of their rows. See "Large values" in DESIGN.md.
+// A full journal drops old versions of large values, which then "give way". This decides which ones, and what remains
+// of their rows. See "Large values" in DESIGN.md.
 import type { KVEntry } from "../../../types/records.ts";
 import { type BlockWriter, type PlacedHead, readEntry } from "./block.ts";
 import { withoutValues } from "./kept-records.ts";
 
-/** A shorter value never gives way. */
+/** A shorter value counts as a "setting", and is never dropped for its size. */
 export const SETTING_BYTES = 1024;
 
 /** True for the row of a key whose old and new value are large together. */

@@ -1,4 +1,5 @@
-// The journal knows only lasting keys, so to it an expiring key is absent. See "Expiring keys" in DESIGN.md.
+// The journal records only "lasting" keys: those without a TTL. To it, a key with a TTL is absent, so giving a key a
+// TTL counts as deleting it. See "Expiring keys" in DESIGN.md.
 import { ifLasting } from "../../../state/kv-deadlines.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";

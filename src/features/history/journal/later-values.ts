@@ -1,5 +1,5 @@
-// A row leaves out a large new value. The key's next row has it as its old one, or else the store still has it. So a
-// file needs only newer ones, and the oldest can be deleted.
+// Stores each large value once. A row leaves out a large new value, because the key's next row has it as its old value,
+// or else the store still has it. So a file depends only on newer files, and the oldest can be deleted.
 import type { OrderedMapSnapshot } from "../../../state/storage/ordered-map.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { isSkipped } from "./kept-records.ts";

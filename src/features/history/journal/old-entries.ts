@@ -1,5 +1,6 @@
-// `journal.old_values = "write"` for config entries at `?at=`. Many answers are derived from entries, such as discovery
-// chains and intentions, so this notes which entries a read takes from the store.
+// Under `journal.old_values = "write"`, only a token that may write a config entry may see its old versions. This
+// enforces that for reads with `?at=`. Many answers are derived from entries, such as discovery chains and intentions,
+// so it notes which entries a read takes from the store.
 import type { Rights } from "../../../acl/rights.ts";
 import { configEntryList, entryNeeds } from "../../../endpoint/config-entries.ts";
 import type { StateStore } from "../../../state/store.ts";

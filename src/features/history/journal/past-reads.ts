@@ -38,10 +38,16 @@ const CACHED_MS = 60_000;
 const INSERT_ROWS = 8;
 const ADMITTED = Symbol("admitted");
 
-/** A follower that lags forwards the query by its name, and so gets the leader's complete answer. */
+/**
+ * True if `#admit` has got a real answer. A follower that lags forwards the empty query under the real query's name,
+ * and so gets the leader's complete answer.
+ */
 const isFromLeader = <R>(answer: Answer<unknown>): answer is Answer<R> => answer.shared.read.value !== ADMITTED;
 
-/** Tokens share a store of the past, so it has the secrets of all old registrations or of none. */
+/**
+ * True if the token may write all nodes and services, and so may see the secrets in old registrations. Tokens share a
+ * store of the past, so it has the secrets of all old registrations or of none.
+ */
 const writesCatalog = (rights: Rights): boolean =>
   (["node", "service"] as const).every((resource) => rights.meets({ ...toWrite(resource, ""), scope: "prefix" }));
 
@@ -335,7 +341,7 @@ class Caller {
   }
 }
 
-/** The journal for a token without any right, who must not cost its files. */
+/** An empty journal for a token without any rights. Such a token sees nothing, so no file is read for it. */
 const blank = (index: number, nowMs: number): JournalView => ({
   start: { index: 0, atMs: 0 },
   index,

@@ -12,7 +12,7 @@ export interface JournalPoint {
   readonly atMs: number;
 }
 
-/** A change to one record. A key's `Value` is null if it is forgotten, and a new one may be `LeftOut`. */
+/** A change to one record. A key's `Value` is null if it is forgotten. A large new one may be an `OmittedValue`. */
 export interface KeptChange {
   /** A table of the store, or one of the events "forget", "restore" and "jump". */
   readonly table: string;

@@ -49,13 +49,13 @@ export interface SegmentContent {
   readonly skipped: readonly Skipped[];
   readonly forgets: readonly Forgetting[];
   readonly thinned?: readonly Thinned[];
-  /** See key-filter.ts. */
+  /** A Bloom filter of the keys that have rows here (key-filter.ts). */
   readonly keyFilter?: Uint8Array | undefined;
   /** What the filter is made from, if the keys were noted as the rows were written. */
   readonly keys?: RowKeys | undefined;
 }
 
-/** What lets the large values of a file give way without reading it. */
+/** A file's rows without their large values. It is kept in memory, so those can be dropped without reading the file. */
 export interface Outline {
   /** The file's content without the bodies. */
   readonly content: SegmentContent;

@@ -1,5 +1,8 @@
-// Makes room in a full journal by dropping the older changes of hot records, and older large values, so that they do
-// not push out the history of all others. See "Hot records" and "Large values" in DESIGN.md.
+// Makes room in a full journal. A "hot" record changes so often that its rows would push out the history of all others,
+// and large values do the same. So this examines the oldest files, a few at a time (a "window"). It drops all but the
+// first and last row of each hot record, and the large values beyond an allowance.
+//
+// See "Hot records" and "Large values" in DESIGN.md.
 import { traitsOf } from "../../../host/traits.ts";
 import { KEPT_TABLES } from "../../../state/noteworthy-changes.ts";
 import type { TableName } from "../../../state/schema.ts";

@@ -20,7 +20,10 @@ import { isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
 const LIMIT_DEFAULT = 1000;
 /** A stream reads back at most this many pages: about 10,000 small rows. */
 const PAGES_MAX = 17;
-/** A folded page may pass over many rows. A state reads one such page for this many rows of its limit. */
+/**
+ * With `?fold`, a page only counts the older changes of busy keys, and may end at its limit of work (`isSpent`). A
+ * stream's first state reads one such page for this many rows of its `limit`.
+ */
 const ROWS_PER_SPENT_PAGE = 400;
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
