@@ -130,7 +130,7 @@ export class ExposedChecks {
     return this.#ports.saved;
   }
 
-  /** A registration or a reload makes many changes in a row. */
+  /** Assigns the checks again. A registration or a reload makes many changes in a row, so they share one pass. */
   #changed(): void {
     if (this.#isDue || this.#proxies.size + this.#followed.size === 0) return;
     this.#isDue = true;
@@ -146,7 +146,8 @@ export class ExposedChecks {
   }
 
   /**
-   * The rights to register a proxy concern the name of its service. So the ID must not lead to another one's checks.
+   * The HTTP and gRPC checks of a proxy's service. ACLs cover the name of that service, but not its ID. So both must
+   * match, or a proxy could give the ID of another service and get its checks.
    */
   #checksOf({ Proxy }: NodeService): LocalCheck[] {
     const { state } = this.#agent.local;

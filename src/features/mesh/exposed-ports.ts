@@ -1,5 +1,6 @@
-// Which exposed check has which port. Envoys go on listening while the agent restarts, and while they are cut off from
-// it. So the ports are kept in the data directory, and one that was in use goes to another check only as a last resort.
+// Under `Expose.Checks`, each check has a port of its own on the sidecar. This remembers which. Envoys go on listening
+// while the agent restarts, and while they are cut off from it. So the ports are kept in the data directory, and one
+// that was in use goes to another check only as a last resort.
 import type { Agent } from "../../agent/agent.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 

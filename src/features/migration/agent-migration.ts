@@ -1,4 +1,6 @@
-// The agent's link to src/features/migration/live. That code is loaded only once a migration from Consul needs it.
+// During a migration from Consul, the store refuses the requests that it may not serve, with the code `migrating`. This
+// catches that refusal, and hands the request to src/features/migration/live, which asks Consul instead. That code is
+// loaded only once a migration needs it.
 import type { Agent } from "../../agent/agent.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import type { CommandRequest, Origin, QueryRequest } from "../../rpc/request.ts";

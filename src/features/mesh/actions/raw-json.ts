@@ -1,6 +1,9 @@
-// Decides whose raw Envoy JSON is obeyed. `service:write` must not give control of the machine that runs a proxy, so a
-// registration needs the right that `proxy-defaults` needs. It is checked at each use, not at the registration: that
-// refuses nothing, and covers what an earlier version or Consul has stored.
+// Decides whose raw Envoy JSON is obeyed. Some keys of a proxy's `Config` pass JSON straight to Envoy, which gives
+// control of the machine that runs it. `service:write` must not be enough for that. So a registration's raw JSON counts
+// only if it comes from the agent's own configuration, or its token has `mesh:write`, as `proxy-defaults` needs.
+//
+// This is checked at each use, not at the registration. So no registration is refused, and those that an earlier
+// version or Consul has stored are covered too.
 import { toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, authorize, loadLocal, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";

@@ -55,7 +55,7 @@ async function rowsOf({ timers }: Agent, subjects: readonly Subject[]): Promise<
   return rows.sort(denyingFirst).slice(0, ROWS_MAX);
 }
 
-/** A row that the token may not read keeps only its kind and its worst effect, so that it is no pass. */
+/** A row that the token may not read keeps its kind and its worst effect. Without it, the list could look clean. */
 const visible = (rows: Row[], rights: Rights): Row[] =>
   rows.map(({ Needs = [], ...row }) =>
     Needs.every((need) => rights.meets(need))

@@ -1,4 +1,7 @@
 // The status of xDS clients, at one agent and across a datacenter. See ../xds/DESIGN.md.
+//
+// For a service's status, the leader asks the members of its pool in a "survey". Each call carries a random ticket. The
+// member sends its clients back in a request of its own, which the leader matches by that ticket.
 import { type Rights, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, type Listing, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";

@@ -99,7 +99,10 @@ async function pairOf(call: Invocation, certFlag: string, keyFlag: string): Prom
   return cert === "" ? null : { cert, key };
 }
 
-/** Returns only the certificates, because a bootstrap may be handed on. "" if neither place is named. */
+/**
+ * Reads the CAs from a file or a directory, or returns "" if neither is named. It keeps only the certificates, because
+ * the file may also hold a key, and Envoy's bootstrap may be handed on.
+ */
 async function authorities(call: Invocation, file = "", directory = ""): Promise<string> {
   if (file === "" && directory === "") return "";
   const text = file ? asciiFileText(await call.readFile(file, "CA file")) : await readCaDirectory(call.io, directory);

@@ -1,4 +1,5 @@
-// What `config write` and `config delete` say about the requests that an entry steers.
+// After `config write` or `config delete` of a router, splitter or resolver, warns of requests that then lead to no
+// healthy instance.
 import type { Invocation } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";

@@ -42,7 +42,10 @@ export interface ChainRequest {
   failoversMax?: number;
 }
 
-/** A set of instances. It has either a datacenter or a peer. */
+/**
+ * A "place": the set of instances that a route, split, redirect or failover points to. It has either a datacenter or a
+ * peer.
+ */
 export interface TargetPlace {
   service: string;
   subset: string;
@@ -302,13 +305,16 @@ class Compiler {
     return ID;
   }
 
-  /** Counts a part of the chain. */
+  /** Adds a part's length as JSON to the chain's size, and returns the part. */
   #counted<T>(part: T): T {
     this.#count(textSize(part));
     return part;
   }
 
-  /** Subsets multiply with failover targets, and each of those repeats its filter and its names. */
+  /**
+   * Enforces the limit on a chain's size. Small entries can give a huge chain, because subsets multiply with failover
+   * targets, and each of those repeats its filter and its names.
+   */
   #count(chars: number): void {
     if ((this.#chars += chars) > ANSWER_MIB_MAX * 2 ** 20)
       throw this.#fault(`is larger than ${ANSWER_MIB_MAX} MiB: route to fewer subsets, or fail over to fewer targets`);

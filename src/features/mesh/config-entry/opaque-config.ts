@@ -8,7 +8,10 @@ export const foldedKey = (key: string): string => key.toLowerCase().replaceAll("
 const entriesOf = (config: unknown): [string, unknown][] =>
   typeof config === "object" ? Object.entries(config ?? {}) : [];
 
-/** The value of a key in lower case. Of several spellings, that one wins, and else the last. */
+/**
+ * The value of `key`, which is given in lower case. If `config` has several spellings, that exact one wins, or else the
+ * last.
+ */
 export function configValue(config: unknown, key: string): unknown {
   const wanted = foldedKey(key);
   const exact = (config as UserMap<unknown> | null | undefined)?.[key];

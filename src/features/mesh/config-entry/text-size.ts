@@ -1,6 +1,7 @@
-// Measures the parts of entries, so that limits and turns can count bytes and not only items.
+// Estimates the size of config entries and their parts. Limits on an answer, and work that pauses for other requests,
+// can then count bytes and not only items.
 
-/** The limit on an answer in which the lists of entries multiply. */
+/** The limit on an answer that can be far larger than its entries, such as a chain: subsets times failover targets. */
 export const ANSWER_MIB_MAX = 32;
 
 /** A number, a flag, or the punctuation around a value. */

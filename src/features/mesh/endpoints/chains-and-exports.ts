@@ -11,7 +11,10 @@ import { CHAIN_KINDS } from "../config-entry/chain-rules.ts";
 import { storedEntryNeeds } from "../config-entry/permissions.ts";
 import { textSize } from "../config-entry/text-size.ts";
 
-/** Watching each entry of a chain with more would take too long, so any entry of its kinds wakes its readers. */
+/**
+ * The most entries that a blocking query on a chain watches one by one. More would take too long, so beyond this a
+ * change to any entry of those kinds wakes it.
+ */
 const TOPICS_MAX = 8192;
 /** A topic counts once more for each of this many characters. */
 const TOPIC_CHARS = 256;

@@ -87,7 +87,7 @@ export const configEntrySet: CommandEndpoint<{ entry: ConfigEntryInput; cas: Uin
   prepare: ({ state }, { entry, cas }) => preparedSet(state, judged.get(entry) ?? judgedConfigEntry(entry), cas),
 };
 
-/** Checks a judged entry against the stored ones, and builds its command. @throws OperationalError */
+/** Checks an entry that is valid by itself against the stored ones, and builds its command. @throws OperationalError */
 export function preparedSet(state: StateStore, entry: ConfigEntryInput, cas: Uint64 | null): Prepared<boolean> {
   refusing(() => checkChange(state, entry.Kind, entry.Name, entry));
   return { command: { type: "config.set", entry, cas }, reply: applied };

@@ -1,5 +1,5 @@
-// Which services the gateways' configuration entries lead to. Each `*` stands for every service, so it is spelled out
-// only for those who need each link.
+// Which services the gateways' configuration entries lead to. A "link" is one service behind one gateway or listener. A
+// `*` stands for every service, so it is expanded only for a reply that lists each link.
 import { joined, type StoreRead } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { refused } from "../../../types/error.ts";

@@ -1,4 +1,7 @@
 // Checks where each service's routes end, and remembers that until an entry or one of those services changes.
+//
+// A "place" is where requests can go: a service, perhaps a subset, and a datacenter or a peer. A "way" is a share of
+// one route's requests, with the place that gets it. A "stop" is a place with what the catalog has there.
 import { loadPatternsFor } from "../../../filter/regex.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";

@@ -1,4 +1,5 @@
-// Reduces the chains to their causes, as one token may see them. A cause is a place, however many routes lead to it.
+// Turns the checked routes of chains.ts into a list of problems, as one token may see them. Many routes may lead to the
+// same "place" (a service or a subset, in a datacenter). If it has no healthy instance, that is one problem.
 import { type Rights, toRead } from "../../../acl/rights.ts";
 import { entry } from "../../../causes/catalog.ts";
 import { byName } from "../../../causes/words.ts";

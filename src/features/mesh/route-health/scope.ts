@@ -1,4 +1,4 @@
-// Which routes a question about one service has to check, and which writes can change its answer.
+// For /v1/routes/health?service=…: which services' routes have to be checked, and which writes can change the answer.
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configEntryTopic, configTermTopic, linkTerm } from "../../../state/tables/config.ts";

@@ -1,5 +1,8 @@
-// Follows a service's entries to the places that get its requests. It gives the same places as the compiler of chains,
-// but expands a failover only when somebody needs it, and gives up after a number of steps.
+// Follows a service's router, splitters and resolvers to the "places" that get its requests: each a service, perhaps a
+// subset, and a datacenter or a peer.
+//
+// The compiler of chains gives the same places, but routes times failover targets can be millions. So this expands a
+// failover only when somebody needs it, and gives up after a number of steps.
 import type { ServiceRoute } from "../../../types/discovery-chain.ts";
 import { failoverOf, moved, type TargetPlace, type ResolverEntry } from "../config-entry/chain-compiler.ts";
 import type { ChainReference, EntryView } from "../config-entry/chain-rules.ts";

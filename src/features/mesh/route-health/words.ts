@@ -85,7 +85,10 @@ function remedyOf({ place, lack, filter }: Stop, uses: readonly Use[]): string {
   return entries.length === 0 ? `${mend}.` : `${mend}, or change ${someOf(entries, "entries")}.`;
 }
 
-/** The stops up to the first hidden one. The number of the rest would tell that one's health. */
+/**
+ * The failover targets up to the first that the token may not see. The list ends at the first healthy target, so
+ * whether more follow would reveal that one's health.
+ */
 function shown(stops: readonly Stop[], { sees }: TokenView): readonly Stop[] {
   const at = stops.findIndex(({ instances }) => instances !== null && !sees(instances));
   return at < 0 ? stops : stops.slice(0, at + 1);

@@ -19,7 +19,7 @@ import { exportedServiceList } from "../endpoints/exported-services.ts";
 import { virtualIpSet } from "../endpoints/virtual-ip.ts";
 import { withMesh } from "./settings.ts";
 
-/** With `?bounded`, which the web UI sends because it reads chains without being asked. */
+/** The most failover targets under `?bounded`. The web UI sends that, because it reads chains without being asked. */
 const FAILOVERS_MAX = 5000;
 
 const CHAIN = { path: "/v1/discovery-chain/*", tail: "service", params: ["compile-dc", "bounded", ...READ_PARAMS] };
@@ -97,7 +97,7 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   return reply;
 }
 
-/** It is not fixed until there is a CA, which may be created with another. */
+/** The trust domain. Until there is a CA it is not fixed, because the CA may be created with another one. */
 async function trustDomainOf(c: Context): Promise<{ name: string; isFixed: boolean }> {
   const roots = await c.agent.route.query(newRequest(caRoots, null, c, READ_STALE));
   const { TrustDomain } = roots.shared.read.value;

@@ -14,7 +14,7 @@ async function argsOf(c: Context): Promise<RouteHealthArgs> {
   return { ...federation, isEnabled, service };
 }
 
-/** The agent in which `plan` rehearses has joined nobody, so it is told which other datacenters exist. */
+/** `plan` tries its changes in an agent that has joined no other datacenter. `?assume-dc` tells it which ones exist. */
 const withAssumed = (args: RouteHealthArgs, names: readonly string[]): RouteHealthArgs => ({
   ...args,
   datacenters: [...new Set([...args.datacenters, ...names.map((name) => name.toLowerCase())])],

@@ -1,5 +1,7 @@
-// Ends the connections that a sidecar accepted before its intentions took access away. Envoy decides a connection or a
-// request only at its start, but it drains a filter chain that is replaced. So the chain's name counts those changes.
+// Ends the connections that a sidecar accepted before its intentions took access away. Envoy checks a connection or a
+// request only at its start, so they would stay open. But it drains a filter chain that is replaced. So each such
+// change renames the public listener's filter chain, to `after_deny_1`, `after_deny_2` and so on.
+//
 // https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/operations/draining
 import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";

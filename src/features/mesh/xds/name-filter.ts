@@ -1,5 +1,5 @@
-// Decides which of a stream's names the agent keeps. Of those that its token may not read, it keeps only a few, so that
-// their calls fail at once and the status says why.
+// An xDS client asks for resources by name, and each name costs the agent memory. So of the names that its token may
+// not read, the agent keeps only a few: enough that calls to them fail at once, and the status says why.
 import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { BYTES } from "./feed/budget.ts";
 import { ANY_SERVICE, type TokenFeed } from "./feed/token-feed.ts";

@@ -1,4 +1,5 @@
-// What the feed offers to a stream: encoded resources, and what it knows about the names that have none.
+// An "offer" is all that one xDS stream could be sent at present: the encoded resources ("items"), and what is known
+// about the names that have none. The feed makes it, and the stream decides what to send, and when.
 import { finish, type Work } from "../../../util/interruptible-work.ts";
 import type { EnvoyJson, XdsResource, ResourceKind } from "./resources/source.ts";
 
@@ -31,7 +32,7 @@ export interface Item extends Reference {
   readonly bytes: Uint8Array;
   /** Its body as text, which takes much less memory than the objects. */
   readonly json: string;
-  /** See `XdsResource`. */
+  /** Whether a failed read has left it empty. `XdsResource` says how the two flags differ. */
   readonly isStandIn: boolean;
   readonly isIncomplete: boolean;
   /** The resources that it names. */

@@ -1,4 +1,5 @@
-// The host of one stream's machine. It connects that to the client's call and to the feed.
+// One xDS stream. `stream-machine.ts` decides what to send. This drives it: it decodes the client's messages, gets the
+// resources that the client may have (an "offer") from the feed, and sends the responses.
 import type { Timer } from "../../../host/timers.ts";
 import { invalid, OperationalError } from "../../../types/error.ts";
 import type { XdsClientSummary } from "../../../types/xds.ts";
@@ -79,7 +80,7 @@ export class XdsSession implements GrpcHandler {
   /** What was sent to a connection that is full. */
   #unsentBytes = 0;
   #timer: Timer | null = null;
-  /** Only for a sidecar that has asked for listeners. */
+  /** Ends open connections after a deny (drain.ts). Only a sidecar that has asked for listeners has it. */
   #drain: DrainCount | null = null;
 
   constructor(host: SessionHost, id: string, call: GrpcCall) {
@@ -136,7 +137,8 @@ export class XdsSession implements GrpcHandler {
     const fault = namesFault(names);
     if (fault !== null) return this.end("resourceExhausted", fault);
     const request = { kind, names: this.#keep({ kind, names }), version, nonce, rejection };
-    // An earlier offer lacks the count, and would drain the listener.
+    // An earlier offer lacks the number of denies in the filter chain's name, so it would make Envoy drain the
+    // listener.
     if (kind === "listener" && Kind === "sidecar" && this.#drain === null) {
       this.#drain = new DrainCount(version);
       if (this.offer !== null) this.#step({ type: "offer", offer: { ...this.offer, whole: "loading" } });

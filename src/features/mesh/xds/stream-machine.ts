@@ -1,5 +1,8 @@
 // One aggregated xDS stream in its state-of-the-world form. It decides what to send, and when:
 // https://www.envoyproxy.io/docs/envoy/latest/api-docs/xds_protocol
+//
+// Its inputs are the client's requests, and "offers": all resources that are built for the client at present. A cluster
+// is "warm" once Envoy has accepted it with its endpoints and secrets. A route to a new cluster waits for that.
 import { type ByKind, byKind, isReal, type Item, KINDS, type Offer, type Reference } from "./offer.ts";
 import type { ResourceKind } from "./resources/source.ts";
 import { Subscription } from "./subscription.ts";

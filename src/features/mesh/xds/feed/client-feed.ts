@@ -1,4 +1,6 @@
-// Finds the sources that one client needs, and joins their results into an offer.
+// Collects what one xDS client may be sent. A "source" builds some resources, such as a sidecar's listeners or one
+// cluster's endpoints, and may name further sources as its "parts". This finds the sources that the client needs, and
+// joins their resources into an "offer", from which the stream picks what to send.
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { type ByKind, byKind, isReal, type Item, type Offer } from "../offer.ts";
 import { sourceOfName } from "../resources/proxyless.ts";

@@ -1,4 +1,7 @@
-// What the streams of one agent share. Those with one token share its readings and its built sources.
+// The feed keeps the resources of all xDS streams of one agent up to date.
+//
+// A "reading" is one value that is followed with blocking requests, such as a discovery chain. A "source" builds
+// resources from readings, and is built again when one changes. Streams with the same token share both.
 import type { Agent } from "../../../../agent/agent.ts";
 import type { Logger } from "../../../../agent/telemetry/logger.ts";
 import { WorkQueue } from "../../../../host/work-queue.ts";

@@ -1,5 +1,6 @@
-// Goes on following the mesh for clients that have just left. One that comes back while the servers are away then gets
-// what they last said. Readings belong to a token, so only the same token finds them.
+// Keeps an xDS client's resources up to date for a while after it has disconnected. If it comes back during an outage
+// of the servers, it then gets their last answers instead of nothing. Those were read with its token, so only a stream
+// with the same token finds them.
 import type { Timer } from "../../../../host/timers.ts";
 import { LimitReached } from "./budget.ts";
 import type { Subscriptions, ClientFeed } from "./client-feed.ts";

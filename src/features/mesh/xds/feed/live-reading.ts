@@ -1,4 +1,5 @@
-// One value that blocking requests keep up to date, for as long as a source uses it.
+// A "reading" is one value from which xDS resources are built, such as a service's instances. This keeps one up to date
+// with blocking requests, for as long as a source (a builder of resources) uses it.
 import type { Need, Rights } from "../../../../acl/rights.ts";
 import type { Agent } from "../../../../agent/agent.ts";
 import type { Logger } from "../../../../agent/telemetry/logger.ts";

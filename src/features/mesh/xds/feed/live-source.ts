@@ -1,4 +1,5 @@
-// A source with its last result. It is built again when one of the readings that it used changes.
+// A "source" builds some xDS resources from "readings": values that are followed with blocking requests. This holds a
+// source's last result, builds it again when one of its readings changes, and tells the streams that use it.
 import type { Timer } from "../../../../host/timers.ts";
 import type { OperationalError } from "../../../../types/error.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
@@ -12,7 +13,10 @@ import { type BuildOutcome, type BuildResult, SourceBuild } from "./source-build
 import type { TokenFeed } from "./token-feed.ts";
 import type { Routing } from "./working-routes.ts";
 
-/** How long a source may wait for readings that disagree, before they are read again from the start. */
+/**
+ * Two readings can disagree for a moment, because one has seen a change before the other. If that lasts this long, they
+ * are all read again from the start.
+ */
 const STALL_MS = 5000;
 /** How many new problems of one build are logged. */
 const LOGGED_MAX = 10;

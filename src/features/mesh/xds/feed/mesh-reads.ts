@@ -76,7 +76,7 @@ const same = <T>(value: T): T => value;
 
 const queryKey = ({ name }: { name: string }, args: unknown): string => keyOf(name, JSON.stringify(args));
 
-/** See `RunningStreams.defaultsOf`. */
+/** A proxy's central defaults, if a stream of this agent has read them already. */
 export const followedDefaults = (
   feed: { loadedValue(key: string): unknown },
   names: object,

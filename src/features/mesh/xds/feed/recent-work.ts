@@ -1,4 +1,5 @@
-// What was built or encoded lately. One change wakes the sources of many tokens, and they all need the same.
+// Shares built and encoded resources between tokens for two seconds. Each token has its own builders, so one change
+// wakes many of them, and they would all compute the same.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Timers } from "../../../../host/timers.ts";
 import { SharedWork, type Work } from "../../../../util/interruptible-work.ts";
@@ -35,7 +36,7 @@ export class RecentWork {
     return this.#known.get(key) as T;
   }
 
-  /** See `Mesh.share`. */
+  /** Does `work` once for all callers with the same key and the same input objects. */
   share<T>(key: string, inputs: readonly object[], work: () => Work<T>): Work<T> {
     const ids = inputs.map((input) => this.#ids.get(input) ?? (this.#ids.set(input, ++this.#lastId), this.#lastId));
     return this.first(`${ids.join()} ${key}`, () => new SharedWork(work())).join();

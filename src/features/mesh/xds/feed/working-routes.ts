@@ -1,4 +1,5 @@
-// Keeps the last listeners and routes that worked, while their successors lead to clusters that cannot be read yet.
+// A new listener or route may name a cluster whose endpoints the agent has not read yet, so requests would fail there.
+// Until that read succeeds, this keeps offering the last version that worked.
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { type ByKind, byKind, type Item } from "../offer.ts";
 import type { ResourceKind, XdsSource } from "../resources/source.ts";
@@ -8,7 +9,7 @@ export interface Routing {
   /** The number of the source's build. */
   readonly build: number;
   readonly items: readonly Item[];
-  /** See `Built`. */
+  /** By cluster: the sources of what it needs, such as its endpoints. */
   readonly partsOf: ReadonlyMap<string, readonly XdsSource[]>;
   /** The kinds of which `items` has an earlier version. */
   readonly withheld?: ReadonlySet<ResourceKind>;
@@ -31,7 +32,10 @@ function* indexed(items: readonly Item[]): Work<ByKind<Map<string, Item>>> {
   return index;
 }
 
-/** Returns `next`, but where it adds a cluster that is unread, with the version in `last` and all that this names. */
+/**
+ * Returns `next`. But a listener or route that gains a cluster whose sources are `unread` keeps its version from
+ * `last`, together with the routes and clusters which that version names.
+ */
 export function* workingRouting(last: Routing, next: Routing, unread: Unread): Work<Routing> {
   if (last.items === next.items || unread.size === 0) return next;
   const statesOf = (cluster: string): unknown[] => (next.partsOf.get(cluster) ?? []).map(({ key }) => unread.get(key));

@@ -1,4 +1,8 @@
-// The seam between the pure functions that build xDS resources, and the feed that reads for them. See ../DESIGN.md.
+// The interface between the pure functions that build xDS resources, and the feed that reads the data for them.
+//
+// A "source" is one such builder, for example of a sidecar's listeners or of one cluster's endpoints. It takes
+// "readings" from `Mesh`: values that the feed follows with blocking requests. When one changes, the feed builds the
+// source again. See ../DESIGN.md.
 import type { InstanceHealth } from "../../../../state/reads/results.ts";
 import type { CaRoots, LeafCertificate } from "../../../../types/ca.ts";
 import type { DiscoveryChain } from "../../../../types/discovery-chain.ts";
@@ -50,7 +54,7 @@ export interface RuleProblem {
   readonly message: string;
 }
 
-/** Once a read has a value, it keeps it while the servers do not answer. So "failed" never replaces it for that. */
+/** The state of one value that a source reads. A loaded value stays while the servers do not answer. */
 export type Reading<T> =
   | { readonly state: "loaded"; readonly value: T }
   | { readonly state: "loading" }
@@ -87,7 +91,10 @@ export interface Mesh {
   exposure?(proxyId: string): Reading<CheckExposure | null>;
   /** The address from which the agent calls other machines. */
   readonly agentAddress?: string;
-  /** See `Wire.canonical`. It is absent where the descriptors are not loaded, and nothing is sent. */
+  /**
+   * Checks a person's JSON of an Envoy message, and returns it with the field names that the encoder needs. It is
+   * absent where the descriptors are not loaded, and nothing is sent.
+   */
   readonly canonical?: ((typeName: string, json: EnvoyJson) => EnvoyJson) | undefined;
   /** For choosing among the meanings of a gRPC target. */
   readonly names?: {
@@ -128,7 +135,10 @@ export interface AdmittedSources {
 export interface Built {
   readonly resources: readonly XdsResource[];
   readonly problems: readonly RuleProblem[];
-  /** Sources that change by themselves, such as a cluster's endpoints. They give no clusters and no listeners. */
+  /**
+   * Further sources that the resources need, such as a cluster's endpoints. Each is built separately, when its own
+   * readings change. They give no clusters and no listeners.
+   */
   readonly parts: readonly XdsSource[];
   /** For listeners and routes: the parts that each of their clusters needs. They go on while an old route names it. */
   readonly partsOf?: ReadonlyMap<string, readonly XdsSource[]>;

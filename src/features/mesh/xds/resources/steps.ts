@@ -1,4 +1,5 @@
-// What the builders need to run in turns. A step yields its cost in rows, as in `util/interruptible-work.ts`.
+// Helpers for the builders of xDS resources. They are generators, so that a large build can pause for other work. Each
+// step yields its cost, counted in rows as in `util/interruptible-work.ts`.
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Mesh } from "./source.ts";
 

@@ -1,5 +1,6 @@
-// What sidecars would not obey in one config entry or registration. It builds a sidecar from that alone, so it says
-// the same as `xds status` without a list of its own, and before any Envoy runs.
+// Finds the fields of one config entry or registration that sidecars would not obey. It builds a trial sidecar from
+// that record alone, and collects the warnings. So it needs no list of unsupported fields, agrees with `xds status`,
+// and works before any Envoy runs.
 import type { Intention } from "../../../../types/intention.ts";
 import { NO_GATEWAYS } from "../../../../types/no-gateways.ts";
 import type { ConfigEntry, ConfigEntryInput, NodeService } from "../../../../types/records.ts";

@@ -1,5 +1,6 @@
-// Patterns for the spellings of a path that Envoy keeps apart, but that many servers take for the same. Matching them
-// leaves the request as it is, where merging or unescaping slashes would change what every service gets.
+// To Envoy, "//admin" and "/%2Fadmin" differ from "/admin", but many servers take them for the same. An intention that
+// denies "/admin" must match them all, and these patterns do. Envoy could merge or unescape slashes instead, but that
+// would change the requests that every service gets.
 import { literal } from "../envoy-values.ts";
 
 const ESCAPED = "%2[fF]|%5[cC]";

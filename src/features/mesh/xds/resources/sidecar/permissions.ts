@@ -70,7 +70,10 @@ export function* allowedRequests(
   return firstAllows(steps);
 }
 
-/** RBAC's rules have no order. Halving keeps the result small, and within protobuf's limit on nesting. */
+/**
+ * Builds a rule that matches if the first matching step allows. RBAC's rules have no order, so a later allow must
+ * exclude the earlier denials. Halving the list keeps the result small, and within protobuf's limit on nesting.
+ */
 function firstAllows(steps: readonly Step[]): EnvoyJson | null {
   if (!steps.some(({ allows }) => allows)) return null;
   if (steps.every(({ allows }) => allows)) return anyOf(steps.map(({ rule }) => rule));

@@ -45,9 +45,12 @@ export interface Sidecar {
   readonly proxy: Proxy;
   readonly config: SidecarSettings;
   readonly meshEntry: MeshEntry;
-  /** Where Envoy gets the resources that others name. */
+  /**
+   * Envoy's `ConfigSource` for this xDS stream. A listener or cluster names the routes, endpoints, secrets or
+   * intentions that it needs, and has this beside each name, so that Envoy asks the same stream for them.
+   */
   readonly stream: EnvoyJson;
-  /** For fields below `Proxy`. */
+  /** Collects what is not obeyed in the fields below `Proxy`. `meshReport` does so for the `mesh` entry. */
   readonly report: SidecarWarnings;
   readonly meshReport: SidecarWarnings;
   /** For the public listener and the upstreams, if they speak HTTP. */
@@ -56,8 +59,12 @@ export interface Sidecar {
   readonly listeners: Listeners;
   /** All resources but the listeners, by kind and name. */
   readonly resources: Map<string, XdsResource>;
+  /**
+   * The builders of the resources that are kept up to date separately: the certificates, the intentions and each
+   * cluster's endpoints. By their keys.
+   */
   readonly parts: Map<string, XdsSource>;
-  /** See `Built`. */
+  /** By cluster: those of `parts` that give its endpoints and its secret. They go on while an old route names it. */
   readonly partsOf: Map<string, readonly XdsSource[]>;
 }
 
@@ -69,7 +76,10 @@ export interface Closed {
 
 const NO_EFFECT = "is not supported, and has no effect";
 
-/** Reports the settings that could guard traffic but cannot be enforced. */
+/**
+ * An unsupported setting may be there to keep traffic out, such as an external authorizer. Ignoring it would let that
+ * traffic in, so its direction is closed. This reports such settings, and returns the closed directions.
+ */
 export function closedDirections({ proxy, config, report }: Sidecar): Closed {
   const closed = { inbound: false, outbound: false };
   for (const key of ["envoy_public_listener_json", "envoy_local_cluster_json"]) {
@@ -81,7 +91,7 @@ export function closedDirections({ proxy, config, report }: Sidecar): Closed {
     const field = `EnvoyExtensions ${quote(Name)}`;
     // It exists to refuse requests, whether or not it is marked as required.
     const isGuard = Name === "builtin/ext-authz";
-    // Nobody can tell whether a script does.
+    // A Lua or Wasm script may refuse requests too, and nobody can tell whether it does.
     const mayGuard = /^builtin\/(lua|wasm)$/.test(Name) && Arguments?.["ProxyType"] !== "api-gateway";
     if (!Required && !isGuard && !mayGuard) {
       report.warn(field, NO_EFFECT);

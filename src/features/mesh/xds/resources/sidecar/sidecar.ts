@@ -1,5 +1,5 @@
-// Everything that one Envoy sidecar needs. The intentions, the certificates and the endpoints are parts of their own,
-// so each keeps changing whatever happens to the others. See ../../DESIGN.md.
+// Builds the listeners, routes and clusters of one Envoy sidecar. Its intentions, certificates and endpoints have
+// builders of their own ("parts"), so each stays up to date even if another fails. See ../../DESIGN.md.
 import { NO_GATEWAYS } from "../../../../../types/no-gateways.ts";
 import type { NodeService } from "../../../../../types/records.ts";
 import type { Work } from "../../../../../util/interruptible-work.ts";

@@ -170,7 +170,10 @@ function trustOf(name: string, roots: ReadonlyMap<string, CaRoots>, matchers: re
   return { kind: "secret", name, body: { name, validation_context } };
 }
 
-/** The secret `name`, which accepts exactly these servers. It is a stand-in if no datacenter of theirs answers. */
+/**
+ * The secret `name`, which accepts exactly these servers. If none of their datacenters answers, it accepts nobody, and
+ * is marked `isStandIn`.
+ */
 export function* serversOf(
   mesh: Mesh,
   name: string,
