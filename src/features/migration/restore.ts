@@ -16,7 +16,7 @@ export async function restoreConsulState(
 ): Promise<Restored> {
   const { serverRole, log, platform, timers } = agent;
   if (traitsOf(platform).storesRows) checkConsulSize(state.length);
-  // A tiny key of Consul takes more than `isTight` expects.
+  // Converting a tiny key takes more memory than `isTight` expects for its size, so the size counts twice.
   if (options.isForced !== true && isTight(platform.host, 2 * state.length))
     checkRoom(platform.host, { bytes: await conversionBytes(timers, state) });
   const { snapshot, leftOut } = await convertConsulState(timers, state);

@@ -1,4 +1,6 @@
-// An agent's side of the front: it sends a request to the store or to Consul, until one of them serves it.
+// Sends a request to the store or to Consul, whichever is the source of truth. An agent does not know the phase of the
+// migration. But the store refuses what it may not serve, and so does the server that relays to Consul. So the agent
+// tries them in turn, until one serves the request.
 import type { Agent } from "../../../agent/agent.ts";
 import { notDuringMigration } from "../../../endpoint/kv-expiring.ts";
 import { newRequest, type Origin } from "../../../rpc/request.ts";

@@ -1,4 +1,5 @@
-// Recognises the writes that Consul must never get. It would answer `true` to `?ttl=`, and keep the key for ever.
+// Recognises the writes that use features which Consul lacks, so that they are never relayed to it. Consul would answer
+// `true` to `?ttl=`, and keep the key for ever.
 import type { KeyFields } from "../../../types/key-fields.ts";
 import { isAddedVerb } from "../../../types/txn-verbs.ts";
 import { text } from "../../../util/bytes.ts";

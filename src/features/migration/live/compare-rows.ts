@@ -1,4 +1,6 @@
-// Converts and compares the rows of the two sides. They differ only in the servers and in the check of moved machines.
+// Converts and compares the rows of the store ("ours") and of Consul ("theirs"). They differ in two ways: each side has
+// its own servers, and a machine that has moved to a Proconsul agent has another check in place of `serfHealth` in
+// Consul.
 import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { COPIED_TABLES, type CopiedRow } from "../../../state/commands/source-of-truth-fence.ts";

@@ -1,4 +1,6 @@
-// All writes reach Consul through the leader. A leader whose link agent is down hands over to a server that has one.
+// During a migration, all writes reach Consul through the leader, which calls the Consul agent at
+// `migration.consul_address`. If the leader cannot reach that agent, it transfers leadership to a server that can reach
+// its own.
 import type { Agent } from "../../../agent/agent.ts";
 import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";

@@ -1,4 +1,8 @@
-// The leader's background work: it ends abandoned holds, refreshes the copy, and reports stray writes.
+// The leader's background work in a migration. It refreshes the store's copy of Consul's data, and reports "stray"
+// writes, which clients sent to Consul after the switch. It also releases writes that are still held because a `switch`
+// or `back` has failed or lost its leader.
+//
+// Each round takes a "survey": Consul's snapshot, with what it shows about the migration.
 import { ChangeSignal } from "../../../rpc/servers/change-signal.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { reasonOf } from "../../../util/error-reason.ts";

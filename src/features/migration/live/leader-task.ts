@@ -20,7 +20,10 @@ export const NO_MIGRATION: Migration = {
   Locks: [],
 };
 
-/** Stale reads can show clients an index that Consul reached after its last snapshot. */
+/**
+ * At the switch, the store's index jumps this far above Consul's. Stale reads can show clients an index that Consul
+ * reached after its last snapshot, and an index must not go back.
+ */
 const INDEX_MARGIN = 1_000_000;
 const ENTRY_BYTES = 256 * 1024;
 

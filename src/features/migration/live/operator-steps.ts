@@ -1,4 +1,6 @@
-// The operator's steps. They run on the leader, one at a time. DESIGN.md explains why their order is safe.
+// The steps of `proconsul migrate`: copy, front, switch, back and finish. They run on the leader, one at a time. Most
+// begin with a "survey" of Consul's snapshot. A safety check that fails is an "obstacle", which the operator may
+// override. DESIGN.md explains why the order within each step is safe.
 import { inTime, unlessAborted } from "../../../host/unless-aborted.ts";
 import { callAction } from "../../../rpc/forward/forward-request.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
@@ -256,7 +258,10 @@ export class OperatorStep {
       throw refusal("migration.consul_token was deleted here: create a management token with that secret");
   }
 
-  /** Consul cannot refuse a late snapshot, which would undo all writes since this step. */
+  /**
+   * A server may still be sending the snapshot of an earlier `back`. Consul cannot refuse that one, and it would undo
+   * all writes since this step. So this asks that server whether it has stopped.
+   */
   async #earlierRestore(): Promise<Obstacle[]> {
     const { agent, record } = this.#task;
     if (record.Restorer === "") return [];

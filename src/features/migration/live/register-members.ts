@@ -1,4 +1,5 @@
-// The leader registers its pool's members in Consul, with a check that follows their health. After the switch it also
+// A machine that has moved to a Proconsul agent is not in Consul's pool, but its services need a node in Consul. So the
+// leader registers its own pool's members there, with a check that follows their health. After the switch it also
 // copies their services, for clients that still read from Consul.
 import { catalogMember } from "../../../agent/pool/member-tags.ts";
 import { ChangeSignal } from "../../../rpc/servers/change-signal.ts";

@@ -1,5 +1,6 @@
-// A server's side of the front. It sends a request to Consul with the request's token, and returns the reply only if
-// Consul was the source of truth for the whole time.
+// In the phase `front`, Consul is still the source of truth, and agents ask a server to relay their requests. This
+// sends such a request to Consul with the request's own token. It returns the reply only if Consul was the source of
+// truth for the whole time.
 import { ANONYMOUS_SECRET_ID } from "../../../acl/builtin.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
 import type { Agent } from "../../../agent/agent.ts";
@@ -55,7 +56,7 @@ export class Relay {
     this.#changes.tell();
   }
 
-  /** See `MigrationServer`. */
+  /** Returns null if the store should be asked instead. */
   async read(call: ConsulCall, token: string): Promise<ConsulReply | null> {
     const agent = this.#agent;
     const target = targetOf(call);
@@ -74,7 +75,7 @@ export class Relay {
     return mustConfirm ? reply : atLeast(reply, "x-consul-lastcontact", ageMs);
   }
 
-  /** See `MigrationServer`. */
+  /** Returns null if the request had no effect, and the store should be asked instead. */
   async write(call: ConsulCall, token: string): Promise<ConsulReply | null> {
     const agent = this.#agent;
     const target = targetOf(call);

@@ -1,4 +1,5 @@
-// Adapts a request for a new session. Consul would bind it to the wrong node, and to a check that is missing.
+// Adapts a request for a new session before it is relayed to Consul. Consul would bind the session to the node of the
+// Consul agent that gets the request, and to `serfHealth`, which a machine that has moved to Proconsul lacks there.
 import type { Agent } from "../../../agent/agent.ts";
 import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { text } from "../../../util/bytes.ts";

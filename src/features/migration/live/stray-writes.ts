@@ -1,4 +1,6 @@
-// Finds what clients have written to Consul since the switch. Consul's own changes and the leader's do not count.
+// After the switch, Proconsul is the source of truth, but a forgotten client may still write to Consul. This finds
+// those "stray" writes, by comparing Consul's snapshot with the store. What Consul changes by itself, and what our
+// leader copies there, does not count.
 import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { fold, keyOf } from "../../../state/row-key.ts";

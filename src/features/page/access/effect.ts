@@ -1,4 +1,7 @@
 // What a change of one ACL record does to the tokens that use it. Tokens with the same grants are compared once.
+//
+// This is the preview that the web UI shows before a save. It also warns if the change would take `acl = "write"` from
+// the request's own token, or from the last token that can manage ACLs.
 import { FEW_IDENTITIES, identityCount, ManyIdentities } from "../../../acl/many-identities.ts";
 import { type ParsedPolicy, parsePolicy } from "../../../acl/policy.ts";
 import { RuleSet, type RuleSettings } from "../../../acl/rule-set.ts";
@@ -30,7 +33,10 @@ export interface ProposedEdit {
   concerns(token: StoredToken): boolean;
   /** The grants afterwards of a token that it concerns. Null if the token is deleted. */
   grantsAfter(token: StoredToken): RuleSources | null;
-  /** Who stands in if it concerns no token. `before` is null for a token that does not exist yet. */
+  /**
+   * If no token uses the record, the preview compares these made-up grants instead, to show what the record alone
+   * gives. `before` is null for a token that does not exist yet.
+   */
   readonly standIn: { readonly before: RuleSources | null; readonly after: RuleSources } | null;
 }
 

@@ -86,7 +86,7 @@ export interface StatusReport {
 
 const TEXT_CHARS_MAX = 4096;
 
-/** Hides secrets in more than it keeps, because the cut may take away what tells one. */
+/** Hides secrets, and cuts a long text. It searches beyond the cut, which could remove the part that marks a secret. */
 function shown(text: string): string {
   const safe = shownOutput(text.slice(0, 2 * TEXT_CHARS_MAX)).trim();
   return text.length > TEXT_CHARS_MAX

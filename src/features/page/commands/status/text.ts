@@ -1,4 +1,5 @@
-// A report as lines. Stored text cannot forge one: names stay on their line, and each line of an output has a mark.
+// Prints the report of `status` as lines. A name or a check's output must not be able to fake a line of the report. So
+// names stay on their line, and each line of an output begins with "|".
 import { count, duration, firstLine, numbers, someOf } from "../../../../causes/words.ts";
 import { printableCell } from "../../../../cli/escape-control-characters.ts";
 import { columns } from "../../../../cli/table.ts";
