@@ -1,4 +1,6 @@
-// Carries out a plan, under the lock. It can stop after any write, and the next run finishes the work.
+// Carries out a plan, under the lock that keeps two runs apart. It can stop after any write, and the next run finishes
+// the work. For that, it writes the ledger, which lists the stack's records with their hashes, twice: first with every
+// hash that a record will pass through, and at the end with only the last.
 import { toWrite } from "../../acl/rights.ts";
 import { CliError } from "../../cli/cli-error.ts";
 import { errorText } from "../../cli/error-text.ts";
@@ -134,7 +136,10 @@ async function write(api: Transport, planned: Planned, lock: RunLock, tick: Tick
   }
 }
 
-/** The lock holds in one datacenter. Of two runs that have each listed a global record, at least one sees the other. */
+/**
+ * The lock holds in one datacenter only, so runs in two datacenters may claim the same global record, such as a policy.
+ * Each run lists the record in its own ledger first, and then reads the others' here. So at least one sees the other.
+ */
 async function requireNoNewRival(api: Transport, { plan, survey, steps }: Planned): Promise<void> {
   const { datacenter, ledger, owned, federation } = survey;
   const claimed = steps.filter((step) => isGlobal(step) && !owned.has(idOf(step)));
@@ -144,7 +149,7 @@ async function requireNoNewRival(api: Transport, { plan, survey, steps }: Planne
   if (taken.length > 0) throw new CliError(`a stack in another datacenter has just claimed ${some(taken)}`);
 }
 
-/** A server of another kind or version may take a write, and store less. */
+/** Reads the written records back, except for keys. Consul or another version may accept a write, and store less. */
 async function verify(
   { startAgent, tick, clock }: Applier,
   { survey, steps, courses, entries }: Planned,

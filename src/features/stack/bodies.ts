@@ -1,4 +1,5 @@
-// Makes bodies comparable.
+// Makes the bodies of records, which are their fields as JSON, comparable: it removes the server's bookkeeping and the
+// zero values, and computes a hash.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8 } from "../../util/bytes.ts";
 import { isObject } from "../../util/is-object.ts";

@@ -1,4 +1,5 @@
-// Compares a rehearsal's records before and after the folder's writes.
+// Finds the changes of a plan. The present records were written into an agent in memory, the rehearsal, and the folder
+// was written over them. This compares what that agent held before and after the folder's writes.
 import type { KeyFields } from "../../types/key-fields.ts";
 import { quote } from "../../util/quote.ts";
 import { ABSENT, hashOf, UNKNOWN } from "./bodies.ts";

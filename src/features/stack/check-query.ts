@@ -2,7 +2,10 @@
 import { utf8 } from "../../util/bytes.ts";
 import { idOf, type RecordBody, type Stack } from "./types.ts";
 
-/** Any parameter may be the key, whatever its name. A switch is none. */
+/**
+ * Matches the value of each query parameter, because any of them may be an API key, whatever its name. It skips an
+ * empty value, and true, false, 0 and 1.
+ */
 const VALUE = /([?&][^=&]*=)(?!(?:true|false|[01])?(?:&|$))[^&]*/g;
 const ROUNDS = 100_000;
 

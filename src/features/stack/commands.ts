@@ -40,7 +40,10 @@ const waiversOf = ({ flags }: Invocation, saved?: Waivers): Waivers => ({
   takeOver: flags.bool("take-over") || !!saved?.takeOver,
 });
 
-/** If the folder cannot be written, its records have to show next time that it is the stack. */
+/**
+ * Saves the stack's ID in a folder that has no git remote. If the folder cannot be written, the next run has to
+ * recognize the stack by its records.
+ */
 async function saveId(call: Invocation, dir: string, id: string): Promise<void> {
   const path = `${dir}/${ID_FILE}`;
   await call.io.writeFile(path, utf8(idFileOf(id))).then(

@@ -1,4 +1,5 @@
-// What keeps a plan from being applied, though a server would accept its writes.
+// Finds the stops of a plan: what keeps it from being applied, though a server would accept its writes. Examples are an
+// empty folder, a record that was changed by hand, and another -env than last time.
 import { ClientError, type Transport } from "../../client/transport.ts";
 import { foldSnake } from "../../util/decode-json.ts";
 import { quote } from "../../util/quote.ts";

@@ -1,4 +1,5 @@
-// What each stack owns, and what it wrote there. The list is spread over keys below RESERVED_PREFIX. A record stays on
+// The ledger lists the records that each stack owns, with a hash of what it wrote to each. A record with another hash
+// was changed by hand. The list is split into pages, each of which is a key below RESERVED_PREFIX. A record stays on
 // its page, so each page can be written alone.
 import { CliError } from "../../cli/cli-error.ts";
 import type { WireKeyValue } from "../../client/kv/requests.ts";

@@ -1,4 +1,4 @@
-// The lock that keeps two runs apart. All stacks share it, because two of them may want the same record.
+// The lock that keeps two runs of `apply` apart. All stacks share it, because two of them may want the same record.
 import { CliError } from "../../cli/cli-error.ts";
 import type { WireKeyValue } from "../../client/kv/requests.ts";
 import { ClientError, type Transport } from "../../client/transport.ts";
@@ -17,7 +17,10 @@ export interface RunClock {
   sleep(ms: number): Promise<void>;
 }
 
-/** A session for one run. It has no timer: a rehearsal may keep the thread, so the work itself calls `keep`. */
+/**
+ * The lock of one run, held by a session. No timer renews it, because a rehearsal may keep the thread busy. The work
+ * itself calls `keep`.
+ */
 export class RunLock {
   readonly #api: Transport;
   readonly #clock: RunClock;
@@ -74,7 +77,7 @@ export class RunLock {
     this.#renewedMs = nowMs;
   }
 
-  /** If this fails, the TTL does it. */
+  /** Ends the session. If that fails, the lock is freed when the session's TTL runs out. */
   async release(): Promise<void> {
     await this.#api.write("PUT", `session/destroy/${this.#session}`).catch(() => {});
   }

@@ -1,4 +1,5 @@
-// Finds an order of writes in which a server accepts each, by trying them in a rehearsal. So no rule is written twice.
+// Finds an order of writes in which a server accepts each one. It tries them on an agent in memory, the rehearsal, and
+// repeats a refused write after the others. So the server's rules need not be written a second time here.
 import { ClientError, type Transport } from "../../client/transport.ts";
 import { readConfigEntry } from "../mesh/endpoints/config-entry.ts";
 import { CHECKED_KINDS, partsOf, readEntry } from "./kinds/config-entries.ts";
@@ -8,7 +9,10 @@ import { StrictIngress } from "./strict-ingress.ts";
 import { type RecordBody, idOf, KINDS } from "./types.ts";
 import { WriteConflict, StepWriter } from "./writer.ts";
 
-/** These may be removed for a moment, in this order. Intentions never are, because that would change who may call. */
+/**
+ * The kinds of config entries that may be removed for a moment, in this order, to let a stuck write through. Intentions
+ * never are, because that would change who may call.
+ */
 const REMOVABLE = ["ingress-gateway", "service-router", "service-splitter", "service-resolver"];
 
 /** A step that the rehearsal has accepted. */
@@ -75,7 +79,10 @@ class Search {
     return pending;
   }
 
-  /** A subset and those that use it cannot change at once. So a resolver first gets the old subsets and the new. */
+  /**
+   * A subset and the entries that use it cannot be renamed in one write. So a resolver first gets both the old subsets
+   * and the new.
+   */
   async withBothSubsets(stuck: readonly RecordWrite[]): Promise<RecordWrite[]> {
     for (const { kind, name, body } of stuck) {
       if (kind !== "config" || body === null || partsOf(name)[0] !== "service-resolver") continue;

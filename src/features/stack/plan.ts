@@ -1,4 +1,5 @@
-// Makes a plan: what differs between a folder and a datacenter, the writes that end that, and what speaks against them.
+// Makes a plan: what differs between a folder and a datacenter, the writes that remove the differences, and the reasons
+// not to apply them.
 import { count } from "../../causes/words.ts";
 import type { Transport } from "../../client/transport.ts";
 import { stringifyJson } from "../../util/json.ts";

@@ -1,5 +1,6 @@
-// An agent in memory that holds a datacenter's records. Both sides of every comparison are read back from it, so the
-// defaults that a server adds make no difference. Keys have no defaults, and stay out.
+// A rehearsal is an agent in memory that holds a copy of a datacenter's records, so that a plan can try its writes. The
+// records before and after are both read back from it, so the defaults that a server adds make no difference. Keys have
+// no defaults, and stay out.
 import { carryOut } from "./order.ts";
 import { readState, type State, type Tick } from "./state.ts";
 import { idOf, type MemoryAgent, type Named } from "./types.ts";

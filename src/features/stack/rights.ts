@@ -8,7 +8,7 @@ import { mapReads } from "./kinds/kind.ts";
 
 const QUESTIONS_MAX = 64;
 const NAMED_MAX = 5;
-/** No rule names it, so only one for all names allows it. */
+/** A name that no ACL rule is expected to have, so only a rule for all names allows it. */
 const ANY_NAME = "zz-any-name-zz";
 
 /** The right to read everything of one resource. */

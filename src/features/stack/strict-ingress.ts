@@ -1,5 +1,6 @@
-// The one rule that a rehearsal adds. Consul wants the service of a TCP listener to speak TCP, and Proconsul does not.
-// So no state on the way may break that rule, unless the first or the last one does.
+// A rule of Consul's that the rehearsal must add, because it runs on Proconsul, which lacks the rule: the service of an
+// ingress gateway's TCP listener must speak TCP. No state between two writes of a plan may break that rule, unless the
+// first or the last state does.
 import type { ConfigEntryInput } from "../../types/records.ts";
 import { protocolOf } from "../mesh/config-entry/chain-rules.ts";
 import { readConfigEntry } from "../mesh/endpoints/config-entry.ts";

@@ -102,7 +102,7 @@ export async function surveyOf(local: Transport, stack: Stack, waivers: Waivers,
   return { datacenter, servers, api, ...ownership, named, unknown, live };
 }
 
-/** A record that was not found may only be hidden. */
+/** A record that was not found may exist, hidden by ACLs. So this throws unless the token could have seen it. */
 async function requireVisible(
   api: Transport,
   stack: string,
@@ -122,7 +122,7 @@ async function requireVisible(
   if (lacked !== "") throw hidden(lacked);
 }
 
-/** A URL that one agent checks would look deleted through another. */
+/** Throws if another agent checks one of the stack's URLs itself. Through this agent, that URL would look deleted. */
 async function requireUrlsHere(api: Transport, owned: Entries, live: State): Promise<void> {
   const missing = [...owned].filter(([id, { Service }]) => Service !== undefined && !live.has(id));
   const nodes = await nodesOfUrls(

@@ -100,7 +100,7 @@ export interface Stack {
   readonly isWithoutSecrets?: boolean;
 }
 
-/** The flags that lift stops. */
+/** The flags that let `apply` go on where a plan would stop it. */
 export interface Waivers {
   readonly overwrite: boolean;
   readonly deleteAll: boolean;

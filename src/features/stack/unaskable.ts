@@ -1,4 +1,5 @@
-// A write can bring any name in its body, but a plan must also ask for the record, in the path of a URL.
+// Finds the records that a plan could not read back. A write carries the name in its body, where any name fits. A read
+// needs the name in the path of a URL, where some do not.
 import { NOT_SHOWN } from "./folder/problems.ts";
 import { pathFault } from "./kinds/kind.ts";
 import type { FileProblem, RecordBody, WantedRecord } from "./types.ts";

@@ -1,4 +1,5 @@
-// An alias check follows a URL of the datacenter, if its agent has no service with that ID.
+// An alias check mirrors the health of a service. If its agent has no service with that ID, it mirrors the URL of the
+// datacenter that has the ID.
 import type { Agent } from "../../agent/agent.ts";
 import type { FollowElsewhere } from "../../agent/local/check-runner.ts";
 import { follow } from "../../rpc/reads/follow-query.ts";

@@ -1,5 +1,6 @@
-// Registrations by a token that may only write the service. The server that took the request would call the URL
-// anyway, so the leader may do it instead. Each service has a share of the limits.
+// Registers a URL for a token that may write the service, but not the node of URLs. That is safe at a server: it would
+// otherwise call the URL itself, so the leader may do it instead. Each service gets only a share of the limits on the
+// datacenter's checks.
 import type { AgentAction } from "../../agent/actions/action.ts";
 import { serviceNeeds } from "../../endpoint/catalog-permissions.ts";
 import { newRequest } from "../../rpc/request.ts";
@@ -11,7 +12,7 @@ import { checkRegistrationForm, type Declined, urlRegister } from "./endpoints.t
 
 /** The part of the limits that one service may take. */
 const SERVICE_SHARE = 0.05;
-/** What is left beyond this part is for tokens with the node's right. */
+/** The part of the limits that such registrations may fill. The rest is for tokens that may write the node of URLs. */
 const APPS_SHARE = 0.9;
 
 function needsOf(args: UrlRegistration, state: StateStore): ReturnType<typeof serviceNeeds> {
@@ -19,7 +20,7 @@ function needsOf(args: UrlRegistration, state: StateStore): ReturnType<typeof se
   return serviceNeeds(state, URL_NODE, args.service);
 }
 
-/** Other agents cannot call it. */
+/** `urlRegister` with only the service's right, and within the service's share. Other agents cannot call it. */
 const withinShare: typeof urlRegister = {
   ...urlRegister,
   needs: needsOf,

@@ -1,4 +1,5 @@
-// Decides when the leader's checks start and write. They have a share of the memory, and yield to other work.
+// Decides when the leader starts the checks of URLs, and when it writes their results. Each running check takes a
+// place, and the checks' share of the memory sets the number of places. Checks rest while the event loop is busy.
 import type { Timers } from "../../host/timers.ts";
 import { type CacheLimits, memoryShare } from "../../util/memory-budget.ts";
 

@@ -30,7 +30,7 @@ const NOT_CALLED: CheckOutcome = {
 /** One check, while this server leads. */
 interface Checked {
   readonly row: UrlCheck;
-  /** False in a rehearsal, which has another cluster's data. */
+  /** False if the URL came with another cluster's data, as in a rehearsal. It is not called then. */
   readonly isOwn: boolean;
   firstRun: Timer | null;
   running: AbortController | null;
@@ -44,7 +44,7 @@ interface Checked {
   isWriting: boolean;
 }
 
-/** The checks of one term of one store. */
+/** Runs the checks while this server leads. A new one is made for each term, and when the store is replaced. */
 export class UrlChecker {
   readonly #agent: Agent;
   readonly #host: MachineHost<CheckInput, CheckEffect>;

@@ -1,4 +1,5 @@
-// A default ID has a dash for each colon and slash, so two URLs can have the same one. Neither may replace the other.
+// A URL that is registered without an ID gets a default one, with a dash for each colon and slash. So two URLs can get
+// the same ID. They are called namesakes here, and neither may replace the other.
 import { toRegister } from "../../acl/rights.ts";
 import { authorize } from "../../agent/actions/action.ts";
 import type { Agent } from "../../agent/agent.ts";

@@ -26,7 +26,7 @@ const CHECKS_PER_URL_MAX = 8;
 /** Why the servers do not check a URL. `unable` is their own state: their platform, their format or a migration. */
 export type Declined = UrlDeclined | "unable" | "local" | "share";
 
-/** True if only the caller's machine can mean the right host by it. */
+/** True if the URL is invalid, or if its host depends on who calls it, as localhost does. */
 export function isLoopbackUrl(url: string): boolean {
   if (!URL.canParse(url)) return true;
   const host = new URL(url).hostname.replaceAll(/^\[|\]$|\.$/g, "");

@@ -1,4 +1,5 @@
-// Serves the agent's routes for an ID that the datacenter holds, so that any agent can stand in for the first.
+// Serves the agent's routes for a service ID that is not the agent's own, but a URL that the datacenter holds. So any
+// agent can show or remove such a URL, and not only the one through which it was registered.
 import type { Agent } from "../../agent/agent.ts";
 import { hashedAgentService } from "../../agent/local/local-api-replies.ts";
 import { emptyCheck } from "../../agent/local/registration.ts";

@@ -1,5 +1,5 @@
-// A Worker keeps its URLs in its own agent. It writes their results by its own right, as a leader does, and moves those
-// that a restore has brought from the servers' node to its agent.
+// On a Worker, URLs are services of the Worker's own agent. It writes their check results without a token, as a leader
+// does. A restored snapshot may have URLs on the node where servers keep them, and those are moved to the agent.
 import type { Agent } from "../../agent/agent.ts";
 import type { OwnRight } from "../../agent/local/catalog-access.ts";
 import type { LocalCheckRegistration } from "../../agent/local/registration.ts";
@@ -16,7 +16,10 @@ const UNCHECKED = "This Worker cannot check the restored URL";
 
 const moving = new WeakSet<Agent>();
 
-/** The agent has authorized each registration. A URL sends no heartbeats, so it could never bring a new token. */
+/**
+ * Lets the Worker sync its URLs even if ACLs refuse their token. The agent has authorized each registration, and a URL
+ * sends no heartbeats, so it could never bring a new token.
+ */
 export const rightToUrls = (agent: Agent): OwnRight => ({
   covers(id) {
     const { state } = agent.local;

@@ -43,7 +43,10 @@ type Reason = keyof typeof REASONS;
 /** The IDs that an agent is taking back from the datacenter. For a moment, both have them. */
 export const returning: WeakMap<Agent, Set<string>> = new WeakMap();
 
-/** True if only this machine can mean the right host by it. Servers that advertise loopback all share one machine. */
+/**
+ * True if only this machine can run the check: it is no HTTP check, or its URL is invalid or loopback. Loopback does
+ * not count on a server that advertises loopback, since such servers all share one machine.
+ */
 export function isOfThisMachine({ config }: Agent, spec: CheckSpec): boolean {
   if (spec.kind !== "http" || !URL.canParse(spec.url)) return true;
   return isLoopbackUrl(spec.url) && !(config.server && isLoopback(config.advertiseAddress));
@@ -109,7 +112,10 @@ function registrationOf(agent: Agent, definition: ServiceDefinition, takesOver: 
   return { ...bare, checks };
 }
 
-/** @throws OperationalError if the servers are away. To stay then would hide that the URL depends on this agent. */
+/**
+ * Asks the servers to take the URL, and returns true or why they do not.
+ * @throws OperationalError if the servers are away. Keeping the URL then would hide that it depends on this agent.
+ */
 async function offer(agent: Agent, c: Context, url: UrlRegistration): Promise<true | Reason> {
   try {
     const hasNode = await mayWriteNode(c);

@@ -8,7 +8,7 @@ import { type HeldUrl, urlLookup } from "./endpoints.ts";
 import { deregister, hasNoUrls, isDenied, viaOf } from "./held-urls.ts";
 import { seemsHeld } from "./seen-urls.ts";
 
-/** Bounds what a long outage collects. */
+/** Bounds the registrations that wait, during an outage of the servers, to learn whether they have replaced a URL. */
 const WAITING_MAX = 10_000;
 
 /** A registration that may have replaced a URL. */
@@ -53,7 +53,10 @@ export async function replaceUrls(agent: Agent): Promise<void> {
   await Promise.all(Array.from(byToken, ([token, batch]) => settle(agent, token, batch)));
 }
 
-/** What fails for want of servers goes on waiting. */
+/**
+ * Asks the servers which of these IDs are URLs that came through this agent, and removes those. If the servers are
+ * away, the registrations go on waiting.
+ */
 async function settle(agent: Agent, given: string, batch: ReadonlyMap<string, Replacement>): Promise<void> {
   const all = waiting.get(agent)!;
   const token = given || agent.tokens.default;

@@ -2,7 +2,10 @@
 import type { Agent } from "../../agent/agent.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 
-/** Twice as many URLs as the servers check. Others remove URLs without telling this agent. */
+/**
+ * The most IDs that an agent remembers: twice as many as the servers check, because others remove URLs without telling
+ * this agent.
+ */
 const IDS_MAX = 4000;
 
 const seen = new WeakMap<Agent, Set<string>>();

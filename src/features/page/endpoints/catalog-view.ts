@@ -1,4 +1,4 @@
-// The input of the web UI's summaries. Counts, tags and node names cannot be filtered after they are summed up, so an
+// The input of the web UI's summaries. Counts, tags and node names cannot be filtered after they are summed up, so a
 // token's summaries are computed from the part of the catalog that it may see.
 import type { Rights } from "../../../acl/rights.ts";
 import { proxied } from "../../../endpoint/api-format.ts";

@@ -1,4 +1,4 @@
-// When sessions expire. Only the leader knows, because renewals never enter the log.
+// Tells when sessions expire. Only the leader knows, because the renewals of sessions never enter the Raft log.
 import { type AgentAction, type Listing, visibleRows } from "../../../agent/actions/action.ts";
 import { anyToken } from "../../../endpoint/endpoint.ts";
 

@@ -1,4 +1,5 @@
-// The config module: the same records as typed data, from a program.
+// Reads a folder's config module, such as proconsul.config.ts. It is a program that gives the same records as files do,
+// as typed data.
 import { list, object, raw, string } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { readEntry } from "./config-entries.ts";

@@ -1,4 +1,5 @@
-// The records of a folder, or those of one environment, before the two are put together.
+// A layer holds the records of a folder's own files, or those of one environment in env/NAME, before the two are put
+// together.
 import { fold } from "../../../state/row-key.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";

@@ -1,4 +1,5 @@
-// What tells a folder from another one of its name: an ID in a dot file, and its place in a git repository.
+// Reads a folder's marks: an ID in a dot file, and the folder's place in a git repository. Two folders may give their
+// stacks the same name, and the marks tell them apart.
 // https://git-scm.com/docs/gitrepository-layout
 import type { FolderMarks } from "../types.ts";
 import { textOfFile } from "./file-values.ts";

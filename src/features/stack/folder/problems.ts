@@ -11,7 +11,7 @@ const TYPO_CHARS_MAX = 100;
 
 const WARNINGS_MAX = 50;
 
-/** Stands for a message that may quote a file outside the folder. */
+/** Replaces a message about a file that a link leads to, outside the folder. The message could quote a secret. */
 export const NOT_SHOWN =
   "this is not valid. To see why, copy the file into the folder: a link's target is never quoted";
 

@@ -1,4 +1,5 @@
-// Copies a datacenter's instances, with their health, into an agent in memory. It reads only Consul's API.
+// Copies a datacenter's instances, with their health, into an agent in memory, which can then show what a plan would
+// break. It reads only Consul's API.
 import { segment, type Transport } from "../../../client/transport.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { HealthCheck } from "../../../types/records.ts";

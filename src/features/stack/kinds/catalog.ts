@@ -1,4 +1,5 @@
-// Nodes without an agent, and their services. A check's status and output are news, not settings.
+// The records for nodes without an agent, and for their services. A check's status and output are results, not
+// settings, so a stack does not compare them.
 import { segment, type Transport } from "../../../client/transport.ts";
 import { URL_NODE } from "../../../types/url-node.ts";
 import { quote } from "../../../util/quote.ts";

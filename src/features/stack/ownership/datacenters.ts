@@ -55,7 +55,10 @@ export const throughPrimary = (
   { primary, ledgers }: SiblingDatacenters,
 ): Transport => (primary !== datacenter && ledgers.has(primary) ? new Forwarding(api, primary, GLOBAL_ROUTES) : api);
 
-/** No one route tells it with and without ACLs, in Consul and here. Undefined if none does. */
+/**
+ * Finds the primary of `datacenter`. It tries three routes, because no single one tells it with and without ACLs, in
+ * Consul and in Proconsul. Undefined if none does.
+ */
 async function primaryOf(api: Transport, datacenter: string): Promise<string | undefined> {
   const read = async <T>(path: string): Promise<T | undefined> =>
     (await api.read<T>(path, { datacenter }).catch(nullIfFailed))?.value;

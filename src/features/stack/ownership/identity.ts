@@ -1,4 +1,5 @@
-// Decides whether a folder is the stack whose name it has.
+// Decides whether a folder is the one that the stack of its name was applied from, and not another folder with the same
+// name. It compares the ID in .proconsul-stack, or else the git remote and path, or else the records.
 import { quote } from "../../../util/quote.ts";
 import { ID_FILE } from "../folder/marks.ts";
 import { type Entries, isSecretEntry, type Known } from "../ledger.ts";

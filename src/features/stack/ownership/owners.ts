@@ -1,4 +1,4 @@
-// Who else lists a record, in this datacenter or in another.
+// Finds the other stacks whose ledgers list a record, in this datacenter or in another.
 import { identityOf } from "../folder/layer.ts";
 import { type LedgerEntry, isSecretEntry, type Ledger, namedBy } from "../ledger.ts";
 import { idOf, type Named } from "../types.ts";

@@ -1,4 +1,4 @@
-// Keeps a plan away from what is somebody else's.
+// Stops a plan, or adds a note to it, if it would affect records that belong to another stack or to no stack.
 import { sameData } from "../../../state/deep-equal.ts";
 import { quote } from "../../../util/quote.ts";
 import { isZero, listIn } from "../bodies.ts";
@@ -101,7 +101,10 @@ function addMovedServices({ live, owned }: StackSurvey, { plan }: Compared): voi
       notes.push(`the new address also applies to what others have on it: ${some(guests.get(name)!)}`);
 }
 
-/** A service's file must name its node, which does not mean that its author wants to change that. */
+/**
+ * The stops for nodes that exist already, and that the folder describes differently. A service's file must name its
+ * node, which does not mean that its author wants to change the node.
+ */
 function contradictedNodes({ live, owned }: StackSurvey, { plan }: Compared): string[] {
   const inUse = new Set([...live.values()].flatMap((each) => (owned.has(idOf(each)) ? [] : [each.body["Node"]])));
   return plan.changes.flatMap((change) => {

@@ -35,7 +35,10 @@ function firstRemarks(sign: string, remarks: readonly string[]): string[] {
   return lines;
 }
 
-/** Names come before content: a change shows what differs only in the room that the list leaves. */
+/**
+ * Fits the changes into `room` characters. It first lists them by name, and then shows what differs in the room that is
+ * left. `bare` counts the listed changes whose content was left out.
+ */
 function fitted(ranked: readonly PlannedChange[], room: number): { shown: Map<PlannedChange, string[]>; bare: number } {
   const shown = new Map<PlannedChange, string[]>();
   for (const change of ranked) {
