@@ -19,7 +19,9 @@ interface Program {
   getInst(at: number): unknown;
 }
 
-/** The steps that some patterns may take together, until the code that runs now returns or waits. */
+/**
+ * Counts the steps that some patterns take together. The count starts again when the running code returns or awaits.
+ */
 export class MatchBudget {
   #spent = 0;
 

@@ -11,7 +11,7 @@ export interface Veto {
   text: string;
   /** The member belongs to another pool, and so does the sender that reported it. */
   isForeign?: true;
-  /** It says nothing about a sender that only reported the member. */
+  /** Only the member itself is refused. A sender that merely reported it is not. */
   isPersonal?: true;
 }
 

@@ -50,8 +50,8 @@ export function digestOf(
   const add = (part: number, hash: number): void => void (sums[part] = (sums[part] as number) + hash);
   for (const member of core.table.all) {
     const hash = textHash(salt, member.record.name);
-    // A merge never adds a member that is gone, so tables differ in those for days. All that it can teach about one is
-    // that a dead member has left.
+    // A merge never adds a member that is dead or has left, so tables differ in those for days. All that a merge can
+    // teach about one is that a dead member has left. So only the names of the dead are hashed.
     if (member.state === "dead") add(count - LAST_PARTS, hash);
     if (!isReachable(member)) continue;
     const flags = (member.state === "suspect" ? 1 : 0) + (member.leaving ? 2 : 0);

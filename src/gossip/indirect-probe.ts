@@ -5,7 +5,10 @@ import { isSpoke, isReachable, type Member } from "./member-table.ts";
 import { answerUpdates, takeUpdates } from "./spreading.ts";
 import type { GossipAnswer, IndirectPing } from "./types.ts";
 
-/** True if a call to this member would only time out, and so lose its connection. */
+/**
+ * True if each recent round trip to this member took longer than `timeoutMs`. A call would only time out, and a call
+ * that times out loses its connection.
+ */
 export const isTooFar = (core: GossipCore, { record }: Member, timeoutMs: number): boolean =>
   core.coordinates?.isFartherThan(record.name, timeoutMs) === true;
 

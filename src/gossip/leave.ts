@@ -26,7 +26,8 @@ export function settleLeave(core: GossipCore, leaving: Leaving): void {
     leaving.phase = "leave";
     const { incarnation } = core.self;
     leaving.waitsFor = broadcast(core, { type: "dead", name: core.name, incarnation, from: core.name });
-    // Both share one timeout. Otherwise a member whose peers have stopped would be killed by `docker stop`.
+    // The intent and the leave share one timeout. With one each, a member whose peers have stopped would wait so long
+    // that `docker stop` would kill it.
     settleLeave(core, leaving);
   } else if (leaving.phase === "leave") {
     leaving.phase = "propagate";

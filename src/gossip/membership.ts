@@ -69,7 +69,8 @@ export function onAlive(core: GossipCore, update: Alive, from: string): void {
   // The same incarnation from a different address is not a duplicate.
   if (known !== undefined && incarnation === known.incarnation && !(isMoved && isReachable(known)))
     return core.drop("stale");
-  // Gossip reaches the dead, so a server of a replaced cluster needs no join. "" checks that, and names no joiner.
+  // A server of a replaced cluster can get in without a join, because gossip is also sent to dead members. So a new
+  // member is checked as in a join. The joiner "" turns that check on, and matches no member's name.
   const isNew = known === undefined || !isReachable(known);
   if (isNew || !sameRecord(known.record, record)) {
     const veto = vetoOf(record, core.admission, [], isNew ? "" : null);
@@ -80,7 +81,8 @@ export function onAlive(core: GossipCore, update: Alive, from: string): void {
     reportConflict(core, known, record.address);
     if (!isSameMember(core, known.record, record) || isSpoke(record)) return;
     known.claimedAt = record.address;
-    // Whoever passes a move on has seen the old address fail, and will confirm no suspicion of it any more.
+    // A third member that passes on the new address has seen the old one fail, and will not confirm a suspicion of it.
+    // So its update counts as a rumour that the old address is dead.
     if (from !== record.name && incarnation !== known.incarnation)
       onDeadRumour(core, { type: "dead", name: record.name, incarnation: known.incarnation, from });
     return;
@@ -291,7 +293,10 @@ export function onReplaced(core: GossipCore, name: string): void {
   else onDead(core, { type: "dead", name, incarnation: member.incarnation, from: core.name });
 }
 
-/** The claim itself is not believed now, because its sender may have stopped since. */
+/**
+ * A member has died, and another address has claimed its name and identity earlier. This tells that address of the
+ * death, so that it refutes. The old claim itself is not believed, because its sender may have stopped since.
+ */
 function callClaimant(core: GossipCore, member: Member, death: Dead): void {
   const address = member.claimedAt;
   member.claimedAt = null;

@@ -51,7 +51,8 @@ function askHelpers(core: GossipCore, probe: Probe): void {
   const leftMs = Math.max(1, probe.deadlineMs - core.now);
   const asked = helpers.filter((helper) => !isTooFar(core, helper, leftMs));
   probe.helpersOpen = asked.length;
-  // The missing nacks of far helpers lengthen the next probes, which far members need.
+  // Helpers that are too far to ask still count. Their missing nacks worsen local health, which lengthens the next
+  // probes, and far members need longer probes.
   probe.nacksExpected = helpers.length;
   const timeoutMs = Math.max(1, Math.round(leftMs * HELPER_SHARE));
   const target = probe.member.record.name;

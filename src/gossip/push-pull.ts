@@ -47,7 +47,10 @@ export function onPushPullTimeout(core: GossipCore): void {
   else exchangeAll(core, member.record.address);
 }
 
-/** Each side also gets its own row, since a digest does not cover tags, and it may have to refute an earlier run's. */
+/**
+ * Starts an exchange of digests. Each side is also sent the other's row about it, because a digest does not cover tags,
+ * and the row may be from an earlier run, which it must refute.
+ */
 function startDigest(core: GossipCore, member: Member): void {
   const { name: target, address } = member.record;
   const salt = core.random.next();

@@ -34,7 +34,10 @@ export function broadcast(core: GossipCore, update: Update): QueuedUpdate | null
   return item;
 }
 
-/** Broadcasts that a member has joined or returned, unless that would delay suspicions and refutations in a storm. */
+/**
+ * Broadcasts that a member has joined or returned. In a large pool with a long queue, that would delay suspicions and
+ * refutations, so push-pull spreads it instead.
+ */
 export function broadcastArrival(core: GossipCore, update: Update): void {
   const isStorm = core.queue.size >= BACKLOG && core.table.size > LARGE_POOL;
   if (isStorm && core.merged === null) leaveToPushPull(core, update);
