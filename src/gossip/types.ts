@@ -266,7 +266,10 @@ export interface GossipTimings {
   awarenessMaxMultiplier: number;
   /** Messages to a suspect start with the suspicion (Lifeguard's buddy system). */
   buddySystem: boolean;
-  /** A surprising death is accepted without a call to check it. True gives plain SWIM. */
+  /**
+   * Accepts news of a member's death without a call to check it, even if the member has not been suspect here for long.
+   * True gives plain SWIM.
+   */
   believesRumours?: boolean;
   /** A loop delay (or a late timeout) above this is a stall, which lowers local health. */
   stallMs: number;

@@ -1,4 +1,5 @@
-// Gives turns to long work that also waits for disks or streams, and so cannot be a generator for `long-work-turns.ts`.
+// Makes long work pause now and then, so that Raft and other requests can run. It is for work that also waits for disks
+// or streams, such as a snapshot, and so cannot be a generator for `long-work-turns.ts`.
 import { type Chunks, slicesOf } from "../util/chunks.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import type { Timers } from "./timers.ts";
@@ -14,7 +15,10 @@ export const STEP_BYTES: number = 64 * 1024;
 /** Call it after each step, with the bytes that the step handled. It resolves when the next step may run. */
 export type PaceStep = (bytes: number) => Promise<void> | void;
 
-/** Paces one piece of work. All such work shares the turns of one token, so ten snapshots delay others like one. */
+/**
+ * Paces one piece of work. The scheduler rotates its turns between ACL tokens, and all paced work counts as one token.
+ * So ten snapshots delay others like one.
+ */
 export function pacer(timers: Timers): PaceStep {
   let spentBytes = 0;
   let endMs = timers.now + TURN_MS;

@@ -1,5 +1,9 @@
-// Bounds the long work of one kind that an agent does at once. Requests that share their work share one place, so any
-// number of them counts as one. Those that must wait start in rotation between tokens.
+// Bounds the long work of one kind that an agent does at once, such as reading or encoding large lists. Each piece of
+// work needs a slot, called a place. With too many running, new work waits in its place. With too many places held, it
+// is refused.
+//
+// Requests that share their work share one place, so any number of them counts as one. Those that must wait start in
+// rotation between ACL tokens.
 import { OperationalError } from "../types/error.ts";
 
 /** A limit for all tokens together, and one for each. */

@@ -1,5 +1,8 @@
-// Runs long work in short turns of the event loop. Raft, gossip and other requests run between two turns. Tokens get
-// turns in rotation, so one with many long requests delays another no more than one with a single request.
+// Runs long work, such as encoding a large list, in short turns of the event loop. Raft, gossip and other requests run
+// between two turns. The work is a generator, which yields how many rows each of its steps has handled.
+//
+// ACL tokens get turns in rotation, so one with many long requests delays another no more than one with a single
+// request. Some kinds of work must first get a place: one of a limited number of slots (`long-work-limit.ts`).
 import type { Work } from "../util/interruptible-work.ts";
 import { WorkPlaces } from "./long-work-limit.ts";
 import type { Timers } from "./timers.ts";

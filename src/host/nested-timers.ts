@@ -1,4 +1,5 @@
-// Timers of one part of an agent, which run on the agent's timers. Their owner learns when that part must wake.
+// Gives one part of an agent its own `Timers`, which run on the agent's timers. The owner thus learns when that part
+// alone must wake: at its earliest lasting timer, which is one that wakes a sleeping agent.
 import { type Timer, Timers } from "./timers.ts";
 
 /** @param alarmMoved gets the earliest lasting deadline (monotonic ms), or null. It may get the same one again. */

@@ -1,5 +1,8 @@
 // Multiplexes timers onto the platform's single timer, which is set to the earliest deadline in a heap. Machines and
 // the rest of the agent share it, so an agent owns exactly one real timer on any runtime.
+//
+// In a Durable Object an idle agent sleeps: it is dropped from memory with its timers. A lasting timer also sets the
+// platform's alarm, which starts the agent again.
 import type { Platform } from "../platform.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 import { StallAwareDeadline } from "../util/stall-aware-deadline.ts";
@@ -22,7 +25,9 @@ class PendingTimer implements Timer {
   entry: HeapEntry<PendingTimer> | null = null;
   /** Its entry in the heap of timers that must wake a sleeping agent. */
   lasting: HeapEntry<PendingTimer> | null = null;
-  /** If it has one, its `entry` is for the next tick. */
+  /**
+   * Set by `afterExcludingStalls`. Such a timer wakes in ticks to notice stalls, and its `entry` is for the next tick.
+   */
   deadline: StallAwareDeadline | null = null;
 
   constructor(at: number, fire: () => void) {
@@ -96,8 +101,8 @@ export class Timers {
   }
 
   /**
-   * Like `after`, for a wait that ends in a verdict on somebody else: this agent's own delays do not count. An agent
-   * that sleeps cannot tell them from its sleep, and gets a plain timer.
+   * Like `after`, for a timeout that blames somebody else, such as a peer that does not reply. Time in which this agent
+   * was itself stalled does not count. An agent that sleeps cannot tell stalls from its sleep, and gets a plain timer.
    * @param watchMs as in `StallAwareDeadline`.
    */
   afterExcludingStalls(limitMs: number, fire: () => void, lasting = false, watchMs: number = limitMs): Timer {
