@@ -107,7 +107,7 @@ export interface Platform {
    * runs its own checks.
    */
   readonly checkers?: Checkers;
-  /** Gives HTTP and TCP checks their turns. Absent if connections are not scarce. */
+  /** Makes HTTP and TCP checks wait for a free connection. Absent if connections are not scarce. */
   readonly checkQueue?: CheckQueue<{ http: HttpProbe; tcp: TcpProbe }, AbortSignal>;
   /** Runs a UDP, Docker or OS service check once, within its timeout. A rejection makes the check critical. */
   systemCheck?(spec: SystemCheckSpec, signal: AbortSignal): Promise<CheckOutcome>;
@@ -198,7 +198,7 @@ export interface AgentTls {
   fetchGateway(request: Request, datacenter: string): Promise<Response>;
 }
 
-/** Whom an agent trusts after a lock-out. */
+/** The CAs that an agent trusts after a lock-out, which revokes a compromised node. */
 export interface AgentTrust {
   /** They count like those in `ca_file`. */
   readonly authorities: readonly string[];

@@ -26,7 +26,9 @@ export class Guard {
   readonly #hasAllowedHosts: boolean;
   readonly #isPublished: (address: string) => boolean;
 
-  /** @param isPublished see `isPublishedPort` */
+  /**
+   * @param isPublished whether a request from this address may come from the machine that publishes the agent's port.
+   */
   constructor(config: AgentConfig, isPublished: (address: string) => boolean) {
     const { httpConfig } = config;
     const { allowedHosts } = httpConfig;

@@ -31,7 +31,11 @@ export function readOptionsOf({ agent, request, query }: Asked): QueryOptions {
 /** The header that answers `?held` with the index that would end such a wait. */
 export const WAIT_INDEX_HEADER = "X-Proconsul-Wait-Index";
 
-/** Our own client sends `?quiet`. A runtime sends `?held` to go on with a wait that it has slept through. */
+/**
+ * The sort of blocking query, which decides what wakes it. An ordinary one is `arriving`. Our own client sends
+ * `?quiet`, to wait until a record that it read changes. A runtime sends `?held` to go on with a wait that it has slept
+ * through.
+ */
 export function waitKindOf(query: QueryString): WaitKind {
   if (query.text === "") return "arriving";
   return query.has("quiet") ? "quiet" : query.has("held") ? "held" : "arriving";

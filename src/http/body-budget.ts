@@ -1,4 +1,9 @@
-// Reserves the memory of a large request body before it is read. Until then, the body waits in its socket.
+// Keeps many large uploads at once from filling the agent's memory. The memory of a large request body is reserved
+// before the body is read. Until there is room, the body waits in its socket.
+//
+// There are two budgets, or shares: `bodies` for those that have a reservation, and `waiting` for what the others hold
+// meanwhile. When `waiting` overflows, the oldest uploads are refused. Refusals, and clients that give up, are signs of
+// overload. The agent then sheds load: it reads no more bodies at once than it can serve in time.
 import type { Timer, Timers } from "../host/timers.ts";
 import { SMALL_BODY_BYTES, weightOf } from "../rpc/admission/admission.ts";
 import { type Caller, OVERLOAD_MS, shedError } from "../rpc/admission/caller.ts";
@@ -16,14 +21,14 @@ import type { HttpRequest } from "./request.ts";
 const READ_AHEAD_BYTES = 512 * 1024;
 /** A container's limit also counts what the kernel holds of a waiting body. */
 const SOCKET_BYTES = 64 * 1024;
-/** When an upload is first looked at, and how often after that. */
+/** When an upload's progress is first checked, and how often after that. */
 const FIRST_LOOK_MS = 50;
 const LOOK_MS = 1000;
 /** A client that is still there this long after its body is waiting for the reply. */
 const STAYED_MS = 250;
 /**
- * A hang-up hides behind an unread body, and reading every body to find out would leave no time to serve any. So once
- * this many clients have given up, a body that has waited for long is refused.
+ * The agent sees that a client has hung up only after reading its body, and reading every body to find out would leave
+ * no time to serve any. So once this many clients have given up, a body that has waited for long is refused.
  */
 const HANG_UPS_OF_A_STORM = 3;
 
@@ -118,8 +123,9 @@ export class RequestBodies implements HeaderRoom {
   }
 
   /**
-   * Reports a write to the record that its path names. Its client may have given up an earlier one, whose hang-up
-   * hides behind the body. That one must not land afterwards.
+   * Reports a write to the record that its path names. Its client may have given up an earlier write to that record,
+   * whose body still waits unread, so that the hang-up is not seen yet. That write must not land after this one, so it
+   * is marked as out of order.
    * @param isPrefix the write covers all paths that begin with its own
    */
   overtake(sender: BodySender, arrivedMs: number, isPrefix: boolean): void {

@@ -1,5 +1,8 @@
-// `?proconsul-cluster` keeps a client with its cluster. An address may lead to a server that came back empty, or to
-// a restored copy. The parameter is taken off here, so routes, caches and idempotency keys never see it.
+// Keeps a client with its cluster. An address may come to lead to a server that came back empty, or to a restored copy.
+// So a client sends the cluster ID that it expects, its pin, in `?proconsul-cluster`. An agent of another cluster
+// refuses the request. Replies carry the agent's ID in a header, from which a client with an empty pin learns it.
+//
+// The parameter is taken off here, so routes, caches and idempotency keys never see it.
 import type { Agent } from "../agent/agent.ts";
 import { CLUSTER_TAG } from "../agent/pool/cluster-id.ts";
 import { DEV_TAG } from "../agent/pool/member-tags.ts";
@@ -22,7 +25,7 @@ function isInMemory({ lan }: Agent): boolean {
   return servers.length > 0 && servers.every(({ tags }) => tags[DEV_TAG] === "memory");
 }
 
-/** Through a balancer of connections, the next attempt would otherwise come here again. */
+/** Closes the connection. Behind a TCP load balancer, the next attempt would otherwise reach this agent again. */
 const closing = (reply: Reply): Reply => withHeaders(reply, [...reply.headers, "Connection", "close"]);
 
 /** Wraps `serve`, so that it obeys the parameter. @param dress adds the configured headers to a refusal */

@@ -32,7 +32,7 @@ export const core: Feature = {
   rest: lazy(async () => [(await import("./on-demand-routes.ts")).api]),
 };
 
-/** Loads the rest of each, and puts it right after its owner. */
+/** Loads what each feature keeps in an on-demand module (its `rest`), and lists that right after the feature. */
 export async function withRest(owners: readonly Feature<never>[]): Promise<Api[]> {
   return (await Promise.all(owners.map(async (owner) => [owner, ...((await owner.rest?.()) ?? [])]))).flat();
 }

@@ -21,7 +21,10 @@ export interface Api {
 
 /** An optional part of the product. `O` holds the options of `createAgent` that only it reads. */
 export interface Feature<O = object> extends Api, GuardedFeature {
-  /** More of the same, in a module of its own. A lean agent loads it on the first request that it does not know. */
+  /**
+   * More routes and endpoints, in a module of their own. An agent in a browser or a Worker starts without them, and
+   * loads them on the first request that it does not know.
+   */
   rest?(): Promise<readonly Api[]>;
   /** Checks its settings, before an agent is built and for `proconsul validate`. @throws OperationalError */
   validate?(config: AgentConfig): void | Promise<void>;

@@ -1,5 +1,6 @@
-// Makes the gateway obey what the HTTP port obeys: `block_endpoints`, `allow_write_http_from` and the limits on sizes.
-// A call names an endpoint, not a path, so it is treated as a request to the route that the endpoint declares.
+// A datacenter gateway takes calls from other datacenters, which do not pass through the HTTP API and its checks. This
+// makes it obey the same settings: `block_endpoints`, `allow_write_http_from` and the limits on sizes. A call names an
+// endpoint, not a path, so it is treated as a request to the route that the endpoint declares.
 import type { AgentConfig } from "../config/config-types.ts";
 import type { ActionChecks, CallArgs, GatewayRoute } from "../endpoint/gateway-checks.ts";
 import type { GatewayGuard } from "../rpc/wire/gateway-incoming.ts";

@@ -83,9 +83,9 @@ export class Context implements Origin {
   startedMs = 0;
   /** The app sets it if the request has an idempotency key. */
   idempotency: IdempotentWrite | null = null;
-  /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
+  /** Set by a read whose reply the app may cache by its path and query. Each reuse must satisfy `consistency`. */
   kept: { readonly shared: SharedRead<unknown>; readonly consistency: Consistency } | null = null;
-  /** Takes the request's queries and commands. A feature may put another in the place of the agent's route. */
+  /** Runs the request's queries and commands. It is the agent's `Route`, unless a feature has replaced it. */
   target: Pick<Route, "query" | "command">;
   readonly #tokens: Agent["tokens"];
   /** Kept because a feature can make a request run twice. */

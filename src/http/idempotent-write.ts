@@ -1,4 +1,8 @@
-// A request with an idempotency key, in its header or in the strict form of its URL (docs/idempotency.md).
+// A write with an idempotency key, by which a client can repeat it without having it applied twice
+// (docs/idempotency.md). A key in the `Idempotency-Key` header is best effort: if the servers cannot remember it, the
+// write goes on without it. In the strict form, `/v1/once/…?once-key=…`, such a write is refused instead.
+//
+// Deleting a large tree takes several commands. These are its steps, and each gets an ID of its own.
 import type { CommandEndpoint } from "../endpoint/endpoint.ts";
 import { keyed, type KeyedAnswer } from "../endpoint/idempotent.ts";
 import type { IdempotencyKey } from "../state/commands/idempotency.ts";
@@ -22,7 +26,9 @@ const TIME_HEADER = "X-Proconsul-Time";
 export const IDEMPOTENCY_HEADERS: readonly string[] = [VERDICT_HEADER, REPLAYED_HEADER, TIME_HEADER];
 
 const KEY_BYTES_MAX = 255;
-/** The steps of a long write take a later start this often, because the servers accept one only for a minute. */
+/**
+ * The servers accept a write's start time only for a minute, so the steps of a long write get a later one this often.
+ */
 const RESTART_MS = 10_000;
 /** These parameters do not say what is written. */
 const INCIDENTAL = /^(?:token|once-(?:key|start|sequence))$/;
@@ -173,7 +179,7 @@ export class IdempotentWrite {
 const unquoted = (header: string): string =>
   /^"((?:[ !#-[\]-~]|\\["\\]){0,255})"(?:$|;)/.exec(header)?.[1]!.replaceAll(/\\(.)/g, "$1") ?? header;
 
-/** Consul still has the data. Nothing was written. */
+/** True if the key cannot be honoured yet, as in a migration while Consul still has the data. Nothing was written. */
 const isUnsupported = (error: unknown): error is OperationalError =>
   error instanceof OperationalError &&
   (error.code === "unsupported" || error.code === "migrating" || (error.code === "refused" && error.status === 503));

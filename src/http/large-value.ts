@@ -1,5 +1,6 @@
-// Where memory is short, the JSON of one value may not fit beside the value. `long-list.ts` cuts a list between its
-// rows. This file cuts any value, at any depth, and refuses one whose encoding cannot be cut.
+// Streams one large value as JSON, in parts. Where memory is short, the value and its whole JSON text may not both fit.
+// `long-list.ts` cuts a list between its rows. This file cuts any value, at any depth, and refuses one whose encoding
+// cannot be cut.
 import { turnsOf } from "../host/long-work-turns.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { OperationalError } from "../types/error.ts";

@@ -1,5 +1,10 @@
 // Encodes a long list in steps, so that no request holds the thread. It works with every encoding that writes the rows
-// as one JSON array, by encoding a few at a time and joining the arrays.
+// as one JSON array, by encoding a few at a time and joining the arrays. The body is either built whole and shared by
+// its readers, or, if it is huge, streamed to each of them.
+//
+// Both hold memory, so the agent's `TurnScheduler` grants only so many slots for them, called places, and refuses a
+// request when none is left. Sizes are counted in ordinary rows of about 1 KiB: a key with a value of 9 KiB is worth
+// ten.
 import type { Timers } from "../host/timers.ts";
 import { PLACE_KIB, type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
 import { measuredWorth, rowsWorth, rowWorth } from "../rpc/reads/answer-weight.ts";
@@ -42,7 +47,10 @@ export interface ListRequest {
   readonly agent: { readonly timers: Timers };
 }
 
-/** Where memory is short, a few large records must count as a long list too. */
+/**
+ * Chooses how to count the ordinary rows that one record is worth. Where memory is short, every field is measured,
+ * because a few large records must count as a long list too.
+ */
 const worthIn = ({ agent }: ListRequest): typeof rowWorth =>
   agent.timers.traits.isShortOfMemory ? measuredWorth : rowWorth;
 
@@ -68,6 +76,7 @@ export function listReply<R>(
 /** The rows of one answer, and the encoding that they are asked in. */
 export class LongList {
   #rows: readonly unknown[];
+  /** Fetches the later pages of a list that comes in pages, from another agent or from storage. */
   readonly #rest: Rest | undefined;
   /** The value without its rows. */
   readonly #frame: unknown;
@@ -161,7 +170,11 @@ export class LongList {
     return { status, headers: [...all, "Content-Encoding", "gzip"], body: readable(gzipChunks(pieces), done) };
   }
 
-  /** Where memory is short, keys are copies from storage, and a page takes room beside its text. */
+  /**
+   * How many places the stream takes. Where memory is short, a place stands for `PLACE_KIB`. KV entries are then copies
+   * from storage, so they count in full. A list that comes in pages takes one more place, because the current page is
+   * in memory beside its text.
+   */
   get #size(): number {
     const rows = this.#rows;
     if (!this.#asked.agent.timers.traits.isShortOfMemory) return Math.ceil(rows.length / ROWS_A_PLACE);
@@ -170,6 +183,7 @@ export class LongList {
     return Math.ceil(kib / PLACE_KIB) + (this.#rest === undefined ? 0 : 1);
   }
 
+  /** Takes the stream's places, and returns the function that gives them back. */
   #place(answer: unknown): () => void {
     const { token, agent } = this.#asked;
     this.#takenAtMs = agent.timers.now;

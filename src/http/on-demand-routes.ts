@@ -1,4 +1,4 @@
-// The part of the core's API that most applications never use. A lean agent loads it on demand.
+// The part of the core's API that most applications never use. An agent in a browser or a Worker loads it on demand.
 import { rareEndpoints } from "../agent/actions/endpoint-list.ts";
 import { aclRightsRoutes } from "./routes/acl-rights.ts";
 import { aclRoutes } from "./routes/acl.ts";
@@ -14,7 +14,7 @@ import { operatorRoutes } from "./routes/operator.ts";
 import { queryRoutes } from "./routes/prepared-query.ts";
 import { snapshotRoutes } from "./routes/snapshot.ts";
 
-/** See `Feature.rest`. */
+/** What the core's `Feature.rest` loads. */
 export const api: Api = {
   routes: [
     ...agentRoutes,

@@ -37,7 +37,8 @@ export class HttpReplyCache {
 
   constructor(agent: Pick<Agent, "gate" | "tokens" | "platform">) {
     const bytesMax = cacheShare(agent.platform, "replies");
-    // On storage, an entry may be all that keeps the rows behind its reply in memory.
+    // Where the store's rows are in storage, an entry may be all that keeps its reply's rows in memory. So it counts
+    // for more.
     const [copies, entryBytes] = traitsOf(agent.platform).isShortOfMemory ? [2, 16 * ENTRY_BYTES] : [1, ENTRY_BYTES];
     const bytesMin = Math.ceil(bytesMax / KEPT_REPLIES_MAX);
     this.#bytesOf = (reply) => Math.max(bytesMin, entryBytes + copies * bodyLength(reply));

@@ -46,7 +46,10 @@ export function prepared(reply: Reply): Reply {
   return { status, headers, body: longUtf8(body) };
 }
 
-/** What one function has made of a reply, and then what others have. */
+/**
+ * A form is something derived from a reply, such as its gzipped copy. A reply caches its forms in a linked list, by the
+ * function that made each.
+ */
 interface Form {
   readonly make: (reply: Reply) => unknown;
   readonly made: unknown;
@@ -141,7 +144,10 @@ export function withHeaders(origin: Reply, headers: readonly string[]): Reply {
   return origin instanceof SharedReply ? new SharedReply(copy) : copy;
 }
 
-/** A copy of a reply that differs only in its last contact, so a runtime can reuse the rest of its encoding. */
+/**
+ * A copy of a reply that differs only in its `X-Consul-Lastcontact` header, so a runtime can reuse the rest of its
+ * encoding.
+ */
 export class AgedReply implements Reply {
   readonly status: number;
   readonly headers: readonly string[];

@@ -14,12 +14,12 @@ export interface RouteRow {
   readonly params: readonly string[];
   /** What the route does, in one line. */
   readonly summary: string;
-  /** All of its commands have `replay`. */
+  /** The route accepts an idempotency key. Every command that it runs must then declare `replay`. */
   readonly takesIdempotencyKey?: true;
   handle(context: Context): Reply | Promise<Reply>;
 }
 
-/** The parameters of a read of replicated state that has no past. */
+/** The parameters of a read of replicated state that cannot be asked for an earlier time with `?at`. */
 export const PRESENT_PARAMS: readonly string[] = [
   "index",
   "wait",

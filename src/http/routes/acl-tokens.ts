@@ -89,7 +89,10 @@ function get(c: Context): Reply | Promise<Reply> {
   return c.read(aclTokenGet, { id: accessorOf(c), expanded }, encoding);
 }
 
-/** A token has a policy for each identity, so they are encoded in steps. Its other fields are encoded only once. */
+/**
+ * Encodes a token for `?expanded`. It has a policy for each of its identities, so that list can be long, and is encoded
+ * in steps. The token's other fields are encoded only once.
+ */
 function expandedToken(c: Context): Encoding<TokenDetails | null> {
   const { acl, nodeName } = c.agent.config;
   const shape = (token: StoredToken): object => ({

@@ -80,6 +80,6 @@ async function update(c: Context): Promise<Reply> {
   if (!isCheckStatus(Status)) throw new OperationalError("invalid-request", `Invalid check status: '${Status}'`);
   const ifNotes = c.query.get("if-notes") ?? undefined;
   await c.act(localCheckUpdate, { id: c.tail, status: Status, output: Output, ifNotes });
-  // Consul ignores the parameter, and the client must know the difference.
+  // Consul ignores `?if-notes`, so a header tells the client that it was honoured here.
   return emptyReply(ifNotes === undefined ? [] : ["X-Proconsul-If-Notes", "true"]);
 }

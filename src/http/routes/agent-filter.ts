@@ -13,7 +13,7 @@ export function filteredRows<T extends object>(c: Context, rows: readonly T[], f
   return filter === "" ? rows : rows.filter(compileFilter(filter, fields));
 }
 
-/** The reply to a plain request, for as long as its rows are the same object. */
+/** The reply to a request without parameters. It is reused for as long as its rows are the same object. */
 const plainReplies = new WeakMap<object, Reply>();
 
 /** Replies with the rows that match the request's filter, as an object by ID. */

@@ -133,7 +133,7 @@ async function healthById(c: Context): Promise<Reply> {
   return health(c, 404, `ServiceId ${id} not found`, nothing, agentHeaders(c));
 }
 
-/** Its status code tells the health too. */
+/** The reply about one instance's health. The status code tells the health too. */
 export const instanceHealthReply = (c: Context, found: LocalServiceHealth, headers: readonly string[] = []): Reply =>
   health(c, healthStatusCode(found.AggregatedStatus), found.AggregatedStatus, found, headers);
 

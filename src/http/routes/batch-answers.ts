@@ -1,5 +1,7 @@
 // Answers several reads in one reply. Each is a request of its own inside the agent, so its rights, limits, audit lines
 // and errors are those of a single read. The reads are not one snapshot: a transaction gives that.
+//
+// Each answer has a tag, like an ETag. If the client sends it back and the body is unchanged, the body is left out.
 import { OperationalError } from "../../types/error.ts";
 import type { BatchAnswer } from "../../types/read-batch.ts";
 import { text, utf8 } from "../../util/bytes.ts";
@@ -48,7 +50,8 @@ export async function batchAnswers(
     const bytes = await bytesOf(body);
     if (bytes === null) return LEFT_OUT;
     const Headers = consulHeaders(headers);
-    // The index does not decide: a change of rights changes only the body, and other writes only the index.
+    // The body decides whether a tag matches, not the index: a change of rights changes only the body, and other writes
+    // only the index.
     const content = `-${bytes.length}-${crc32c(bytes).toString(36)}`;
     const Tag = `${Headers["x-consul-index"] ?? 0}${content}`;
     if (tags[at]?.endsWith(content)) return { Status, Headers, Tag };

@@ -4,7 +4,10 @@ import type { ServiceDefinition } from "../../config/definitions/service-definit
 import { parseIp } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
 
-/** Loopback stands for a service binding or `wrangler dev`. Cloudflare gives the other for every Worker's `fetch`. */
+/**
+ * Senders whose address is not that of a service's machine. Loopback stands for a service binding or `wrangler dev`.
+ * Cloudflare gives the last address for every Worker's `fetch`.
+ */
 const NO_MACHINE = /^(127\.|::1$|::ffff:127\.|2a06:98c0:3600::103$)/i;
 
 /** Returns the definition to register, and a warning for the client, or "". */

@@ -81,7 +81,10 @@ async function save(c: Context): Promise<Reply> {
   return reply(200, headers, tar);
 }
 
-/** A caller's say in access. It has its own route, because Consul would ignore `dry-run`, and restore. */
+/**
+ * The options of `/v1/snapshot/restore`. `access` says whether the current ACL records are kept, merged or replaced.
+ * They have their own route, because Consul would ignore `dry-run` at `/v1/snapshot`, and restore.
+ */
 interface Choice {
   readonly access: AccessMode | "";
   readonly isDryRun: boolean;
@@ -157,7 +160,10 @@ async function restoreOnMachine(c: Context, file: Chunks, choice: Choice | null)
     () => slices.next() as Promise<{ value?: Uint8Array }>,
     SMALL_FILE_BYTES,
   );
-  /** Another datacenter's gateway may lead any part to a server that takes none, so those are kept. */
+  /**
+   * The whole file. Another datacenter's gateway may route any part to a server that takes no parts. With `keeps`, the
+   * parts stay in memory, so that the file can then be sent in one call.
+   */
   async function* all(keeps: boolean): AsyncGenerator<Uint8Array> {
     yield* read;
     for (let next = await slices.next(); next.done !== true; next = await slices.next()) {

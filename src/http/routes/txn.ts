@@ -149,7 +149,10 @@ function operationOf(operation: OperationBody, valueBytesMax: number): StoreTxnO
   );
 }
 
-/** The fields that Consul lacks. No verb ignores one, because its key would last for ever, or not be counted. */
+/**
+ * Checks `TTL` and `By`, which Consul lacks. A verb that does not take one refuses it. If it were ignored, the key
+ * would never expire, or not be incremented.
+ */
 function addedFields({ Verb, TTL, By }: Decoded<typeof keyBody>): { ttlMs?: number; by?: number } | null {
   const hasTtl = !isAbsent(TTL);
   const isIncrement = Verb === "increment";
