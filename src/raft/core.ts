@@ -199,7 +199,7 @@ export interface PeerSilence {
   readonly sinceMs: number;
   /** When to probe next. Infinity once the peer is known not to be stalled. */
   probeAtMs: number;
-  /** There is reason to wait until this time, but never beyond `limitMs`. */
+  /** The peer seems stalled rather than dead until this time, so this server waits. It never waits beyond `limitMs`. */
   reasonUntilMs: number;
   limitMs: number;
 }

@@ -1,5 +1,6 @@
-// Stretches the timeouts that a far peer could not meet (DESIGN.md, "Distance"). Like the grace period, this only
-// delays campaigns and stepping down. The leader's own lease never grows.
+// Stretches the timeouts that a far peer could not meet (DESIGN.md, "Distance"). The extra time is the peer's slack:
+// twice its round trip, up to a limit. Like the grace period, this only delays campaigns and stepping down. The
+// leader's own lease never grows.
 import type { RaftCore } from "./core.ts";
 import type { Progress } from "./progress.ts";
 
@@ -24,7 +25,10 @@ export const slackMs = (core: RaftCore, peer: string): number =>
 export const votersSlackMs = (core: RaftCore): number =>
   Math.max(0, ...core.members.voters.map((id) => core.slacks.get(id) ?? 0));
 
-/** True if the timer's heartbeat would only take up this peer's link. All of them would take a fifth of 256 kbit/s. */
+/**
+ * True if this heartbeat can be skipped, because the peer is too far to renew the lease and has had one lately. Sending
+ * all of them would take a fifth of a 256 kbit/s link.
+ */
 export function isBeatNeedless(core: RaftCore, { id, beatMs }: Progress): boolean {
   const { leaseMs, heartbeatMs } = core.timings;
   // A leader without a lease, such as a witness, has no peer that is too far for it.

@@ -1,4 +1,6 @@
-// When a server campaigns: the randomized election timeout, the retries of a campaign, and the promise not to vote.
+// When a server campaigns: the randomized election timeout, the retries of a campaign, and the promise not to vote. The
+// leader's lease rests on that promise: after contact with its leader, a server neither votes nor campaigns until the
+// lease has expired. The slack in these timeouts is extra time for far peers (distance.ts).
 import type { RaftCore } from "./core.ts";
 import { votersSlackMs } from "./distance.ts";
 import { LEASE_SHARE } from "./options.ts";

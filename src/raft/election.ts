@@ -1,4 +1,8 @@
 // Elections (thesis §3.4), with pre-vote (§9.6), leader stickiness (§6.2) and leadership transfer (§3.10).
+//
+// Two things delay an election. After contact with its leader, a server promises not to vote for a while, because the
+// leader's lease relies on that. And in a grace period it waits for a silent leader whose port still accepts a probe,
+// which is a TCP connection (grace-period.ts).
 import { isWitness } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import { campaignAtMs, followerDeadlineMs, restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
@@ -11,8 +15,8 @@ import type { RequestVote, GroupServer, TimeoutNow, VoteResponse } from "./types
 import { asksWitnesses } from "./witness.ts";
 
 /**
- * The heartbeat interval divided by this is the grace period before a campaign. That is long enough to read pending
- * messages, but short compared with an election.
+ * The heartbeat interval divided by this is how long a follower still listens after its timer has fired. That is long
+ * enough to read pending messages, but short compared with an election.
  */
 const LISTEN_DIVISOR = 5;
 

@@ -1,5 +1,6 @@
 // Tells a slow server from a dead one (DESIGN.md, "Grace period"). A stalled process still accepts connections, a
 // killed one refuses them, and a lost machine answers nothing. So a server probes a silent peer before it gives up.
+// While probes are accepted, it waits up to `gracePeriodMs` instead of the election timeout: that is the grace period.
 // A probe here is a TCP connection. It has nothing to do with the probe state of replication (progress.ts).
 //
 // The grace period only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
@@ -53,7 +54,7 @@ export function probeIfDue(core: RaftCore, peer: string, sinceMs: number, lateMs
     silence = { sinceMs, probeAtMs: dueMs, reasonUntilMs, limitMs: sinceMs + gracePeriodMs };
     core.silences.set(peer, silence);
   }
-  // A server that was itself stalled has heard nothing for its own reasons.
+  // If this server was itself stalled, that may be why it has heard nothing. So the peer gets more time.
   if (lateMs > heartbeatMs) silence.reasonUntilMs = Math.max(silence.reasonUntilMs, core.now + intervalMs);
   if (lateMs > electionTimeoutMs) silence.limitMs += lateMs;
   if (core.now < dueMs) return;

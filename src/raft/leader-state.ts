@@ -31,7 +31,10 @@ export class LeaderState {
   isWitnessNeeded = true;
   /** Since when witnesses have been needed. While they are not, the time of the last check. */
   witnessNeededMs: number;
-  /** From this round on, witnesses are asked for a long promise. Infinity while they get every heartbeat, or none. */
+  /**
+   * From this round on, witnesses are asked to promise not to vote for longer, so that they need few heartbeats.
+   * Infinity while they get every heartbeat, or none.
+   */
   restFromRound: number = Infinity;
   /** The index that the non-witness voters should reach soon, and when the wait began. */
   awaited: { index: number; sinceMs: number };

@@ -1,5 +1,6 @@
 // The in-memory log after its base (thesis §3.5, §5.1). The base is the last entry removed by compaction or a snapshot.
-// Only its index and term are known. Large entries may be released: they keep their place, but not their data.
+// Only its index and term are known. To save memory, a large entry may be released once it is applied: it keeps its
+// index and term here, but its data is only in the stored log.
 import { assert } from "../util/assert.ts";
 import type { Entry, LogEntry } from "./types.ts";
 

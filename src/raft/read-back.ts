@@ -1,6 +1,6 @@
-// Releases the data of large entries once they are applied and durable, and has the host read it back for a follower
-// that lacks them. Only committed entries are released, and they never change. So a read cannot be outdated by a
-// truncation or a new term, and one that nobody needs any more is simply dropped.
+// Saves memory by releasing the data of large entries once they are applied and durable. The host reads it back from
+// the stored log for a follower that lacks them. Only committed entries are released, and they never change. So a read
+// cannot be outdated by a truncation or a new term, and one that nobody needs any more is simply dropped.
 import type { RaftCore } from "./core.ts";
 import { sendReadEntries } from "./sending.ts";
 import { dropUnreadable } from "./snapshot.ts";
@@ -21,8 +21,8 @@ export function onEntriesRead(core: RaftCore, peer: string, entries: readonly En
 }
 
 /**
- * The error may pass, so the read is repeated. It may also be damage, so the next snapshot that covers the entry
- * replaces it. The follower then gets that snapshot.
+ * Handles a read that failed. The error may pass, so the read is repeated. It may also be damage, so the next snapshot
+ * that covers the entry replaces it. The follower then gets that snapshot.
  */
 export function onEntriesUnreadable(core: RaftCore, peer: string, index: number): void {
   const progress = core.leadership?.progress.get(peer);

@@ -81,7 +81,7 @@ function sendCounted(
   send(core, lead, progress, message);
 }
 
-/** A witness or a far follower may be asked for a longer promise than the others. */
+/** Announces a longer lease to a witness or a far follower where needed, so that it waits longer before it votes. */
 function send(core: RaftCore, lead: LeaderState, progress: Progress, message: AppendEntries): void {
   const leaseMs = leaseFor(core, lead, progress);
   core.send(progress.id, leaseMs === message.leaseMs ? message : { ...message, leaseMs });
@@ -215,7 +215,10 @@ export function beginRound(core: RaftCore, lead: LeaderState, isBeat: boolean = 
   return round;
 }
 
-/** The time until the timer's next round. Only distance and loss need frequent ones, to keep the lease. */
+/**
+ * The time until the timer's next round. It is longer while all followers have answered the last one. Only far
+ * followers and lost messages call for frequent rounds, to keep the lease.
+ */
 export function heartbeatIntervalMs({ timings }: RaftCore, lead: LeaderState): number {
   for (const { isWitness, ackedRound } of lead.progress.values())
     if (!isWitness && ackedRound < lead.rounds.current) return timings.heartbeatMs;

@@ -9,7 +9,10 @@ import type { SnapshotPoint } from "./types.ts";
 
 /** How much log may be retained for a follower that is receiving an older snapshot, in units of `trailingEntries`. */
 const RETAINED_MAX = 4;
-/** For how many election timeouts it may be silent. Its replies wait behind the snapshot, on the link and the disk. */
+/**
+ * For how many election timeouts such a follower may be silent before the log stops waiting for it. Its replies wait
+ * behind the snapshot, on the link and the disk.
+ */
 const SILENCE = 20;
 
 /** Compacts the log below a durable local snapshot, except for the trailing entries. */

@@ -53,8 +53,9 @@ export function updateWitnessNeed(core: RaftCore, lead: LeaderState): void {
 }
 
 /**
- * Whether this is a witness that has made the long promise. Neither leases nor reads rely on that. It only keeps a
- * server that is cut off from the leader, but not from the witness, from winning between two heartbeats.
+ * Whether this is a witness that has promised not to vote for several election timeouts, and so needs few heartbeats.
+ * Neither leases nor reads rely on that promise. It only keeps a server that is cut off from the leader, but not from
+ * the witness, from winning between two heartbeats.
  */
 const isResting = (lead: LeaderState, { isWitness, ackedRound }: Progress): boolean =>
   isWitness && ackedRound >= lead.restFromRound;

@@ -1,4 +1,5 @@
-// Replicates policies, roles and global tokens from the primary, by comparing ranges: see state/acl/ranges.ts.
+// Replicates policies, roles and global tokens from the primary. The primary divides its records into ranges, and sends
+// a digest of each. Only the ranges whose digest differs here are fetched, page by page (state/acl/ranges.ts).
 // https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication
 import { aclDigestList, aclPageGet } from "../endpoint/acl/replication.ts";
 import {

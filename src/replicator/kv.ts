@@ -1,8 +1,11 @@
-// Replicates the keys under a prefix from another datacenter. A link first scans all keys in name order, page by page,
-// then follows changes by index. Its position is committed with each batch, so the next leader resumes there. It
-// rescans if the source's history changes, or if the source has reaped deletions that the link has not seen.
-// A one-way link makes the copy equal to the source. A two-way link chooses between versions by their stamps. Locks are
-// never replicated. A new one-way link first scans without writing, and stops if it would cost a key that is here.
+// Replicates the keys under a prefix from another datacenter. A link is the running replication of one rule. It first
+// scans all keys in name order, page by page, then follows changes by index. Its position is committed with each batch,
+// so the next leader resumes there. It rescans if the source's history changes, or if the source has reaped deletions
+// that the link has not seen.
+//
+// A one-way link makes the copy equal to the source. A two-way link chooses between versions by their stamps, which say
+// when and where each was written. Locks are never replicated. A new one-way link first scans without writing, and
+// stops if it would delete or replace a key that is already here.
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
 import { sameData } from "../state/deep-equal.ts";
 import { linkKey } from "../state/commands/federation.ts";
