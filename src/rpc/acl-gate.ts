@@ -1,6 +1,9 @@
 // The one place where requests are authorized. The agent that runs an endpoint first checks the declared permissions
 // against the token's rights, and afterwards filters the result. An agent that forwards a request does not add its own
 // rights to it.
+//
+// Where the store is in a Durable Object's storage, each row that is read costs money. So a query runs on an empty
+// store if the token can see nothing of its answer, or with scans that skip hidden keys. The usual checks still decide.
 import { ALL_RIGHTS, type TokenSecret, type Need, type Rights } from "../acl/rights.ts";
 import { seesTree } from "../endpoint/acl-filter.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
@@ -167,7 +170,8 @@ export class Gate {
   }
 
   /**
-   * Decides an action without the agent's services and checks, if the token has no right to any. Otherwise null.
+   * Decides an action before the agent's services and checks are loaded, which saves reading them from storage. That
+   * works only if the token has no right to any of them. Otherwise it returns null.
    * @throws OperationalError `permission-denied`
    */
   beforeLoad<A, R>(request: ActionRequest<A, R>, agent: unknown): { result: R } | null {
@@ -325,7 +329,9 @@ function decide<A, R, S>(request: GuardedRequest<A, R, S>, rights: Rights, subje
   return { result: endpoint.denied(rights, args, subject) };
 }
 
-/** A cached answer has a place for its views, which only the gate uses. */
+/**
+ * A view is a cached answer as one token sees it. The answer keeps its views in this field, which only the gate uses.
+ */
 export interface Viewed {
   views?: Views | undefined;
 }

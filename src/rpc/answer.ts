@@ -7,7 +7,7 @@ import type { SharedWork } from "../util/interruptible-work.ts";
 /** https://developer.hashicorp.com/consul/api-docs/features/consistency */
 export type Consistency = "default" | "stale" | "consistent";
 
-/** The sorts of blocking query that `WaitIndexes` tells apart. */
+/** The sorts of blocking query, which differ in the changes that wake them. `WaitIndexes` has an index for each. */
 export type WaitKind = Exclude<keyof WaitIndexes, "topics">;
 
 /** The index that ends a blocking query of this sort. */
@@ -85,7 +85,10 @@ export interface SharedRead<R> {
   readonly fingerprint?: string | undefined;
   /** Something was left out because the token may not see it. */
   readonly isFiltered?: boolean;
-  /** Set for a wide read. Asking for the value or `isFiltered` before this work is done does all of it at once. */
+  /**
+   * Set for a wide read, which has so many rows that its value is built in turns. Asking for the value or `isFiltered`
+   * before this work is done does all of it at once.
+   */
   readonly work?: SharedWork<unknown> | undefined;
   /** Reports that `encodings` keeps this many more bytes. The cache that holds the answer sets it. */
   grew?: ((bytes: number) => void) | undefined;

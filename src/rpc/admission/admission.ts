@@ -1,5 +1,6 @@
-// Admission control: a client's request waits at the agent that it reached first, until the way has room for it. See
-// "Overload" in ../DESIGN.md.
+// Admission control. Under overload, a client's request waits at the agent that it reached first, until few enough
+// requests of its kind are in flight. Only that agent knows whether the client is still there, so it can drop the
+// request before any work is spent on it. See "Overload" in ../DESIGN.md.
 import type { Timers } from "../../host/timers.ts";
 import { memoryShare } from "../../util/memory-budget.ts";
 import type { AnyRequest, Origin } from "../request.ts";
@@ -50,7 +51,10 @@ export class Admission {
     return this.#requireClient(caller).then(() => queue.run(caller, weight, work));
   }
 
-  /** The end of a connection comes after its request, so it shows only once the socket has been read again. */
+  /**
+   * Fails if the client of an out-of-order request has hung up. The end of a connection comes after its request, so it
+   * shows only once the socket has been read again. That takes a few turns.
+   */
   async #requireClient(caller: Caller): Promise<void> {
     const forget = caller.onHangUp?.(() => (caller.hasGivenUp = true));
     for (let turns = 0; turns < HANG_UP_TURNS && caller.hasGivenUp !== true; turns++) await this.#timers.sleep(0);

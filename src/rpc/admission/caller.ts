@@ -31,7 +31,7 @@ export function shedError(message: string): () => OperationalError {
   return () => (error ??= new OperationalError("rate-limited", message, { subcode: "overloaded" }));
 }
 
-/** A client that has only closed its sending side still reads this. */
+/** The error for a request whose client hung up while it waited. One that has only closed its sending side reads it. */
 export const abandoned: () => OperationalError = shedError(
   "The agent is overloaded, and the client closed the connection while the request waited. It was not carried out: try again, and keep the connection open",
 );

@@ -1,5 +1,6 @@
-// How many requests of one kind may be in flight. One that has left cannot be taken back, and renewals wait behind
-// it at every hop. So the limit follows the delay, as in TCP Vegas: it keeps the way busy, but its queues short.
+// How many requests of one kind may be in flight. A request that has been sent cannot be taken back, and urgent ones,
+// such as the renewal of a session, wait behind it at every hop. So the limit follows the delay, as in TCP Vegas: it
+// keeps the servers and links on the way busy, but their queues short.
 
 /** The limit at the start, and the lowest one while no client gives up. Ordinary use never reaches it. */
 const NORMAL_LIMIT = 256;

@@ -40,7 +40,10 @@ export class RequestQueue {
     return this.#waiting.size;
   }
 
-  /** True if the queue has stood for a tick, a new request would wait for more than another, and no more can run. */
+  /**
+   * True if the queue has lasted for a tick, holds more requests than one tick answers, and cannot go faster: answers
+   * are late already, or the turns of the event loop are full.
+   */
   get isBackedUp(): boolean {
     if (this.size <= Math.max(this.#answers, this.#answersPerTick)) return false;
     const { now } = this.#timers;

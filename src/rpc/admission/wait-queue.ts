@@ -2,7 +2,10 @@
 // the oldest request is the one that is about to be abandoned, so the newest go first ("adaptive LIFO", from Maurer,
 // "Fail at Scale", 2015).
 
-/** Each client that gives up lets this many go first. A few impatient clients thus hardly change the order. */
+/**
+ * Each client that gives up lets this many of the newest requests go first. A few impatient clients thus hardly change
+ * the order.
+ */
 const NEWEST_FOR_EACH_LOSS = 3;
 /** A client may have spent most of its time in a socket, so a short wait here does not show a short timeout. */
 const TIMEOUT_MS_MIN = 5000;

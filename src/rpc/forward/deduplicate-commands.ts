@@ -1,8 +1,8 @@
 // Deduplicates forwarded commands. A runtime's fetch resends a request when its keep-alive connection is dead, and a
 // network may duplicate a packet. A repeated `PUT` could then undo another client's write. So each forwarded command
 // carries the sending process's id and a sequence number. The leader remembers the outcome for a while, even a refusal,
-// and returns it for duplicates. A leader change or restart loses those outcomes, so each write also has a name that
-// stays the same across retries and hops and is stored in the log (state/applied-writes.ts).
+// and returns it for duplicates. A leader change or restart loses those outcomes, so each write also has a write ID
+// that stays the same across retries and hops and is stored in the log (state/applied-writes.ts).
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { WriteId } from "../../state/command.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -122,8 +122,8 @@ export class RequestOutcomes {
   /**
    * Runs `act` once per id, and returns the same outcome for duplicates.
    * @param caller a digest of the call's credentials. A duplicate is not authorized again, so it must have the same.
-   * @param mayBeLate it is a large write with a name. Later calls may long have overtaken it, and the log recognizes a
-   * duplicate.
+   * @param mayBeLate it is a large write with a write ID. Later calls may long have overtaken it, and the log
+   * recognizes a duplicate.
    * @throws OperationalError if the outcome may already have been evicted.
    */
   once<T>([bootId, number]: RequestId, act: () => T | Promise<T>, caller: string = "", mayBeLate = false): Promise<T> {

@@ -1,5 +1,6 @@
 // Sends a long list to another agent in pages, so that neither end encodes, seals or decodes it in one piece. The
-// server keeps the rows of the answer while the caller reads them, so all pages are those of one index.
+// server keeps the rows of the answer while the caller reads them, so all pages are those of one index. Such an answer
+// is open until the caller closes it, or it expires.
 import { encodeItems, encodeListHead } from "../../codec/list-in-parts.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -38,8 +39,8 @@ const COPIED_BYTES_A_ROW = 2048;
 const PAGES_AHEAD = 4;
 const OPEN_MAX = 64;
 /**
- * An answer is closed when nobody has read it for `REST_MS`, or for `IDLE_MS` if its place is needed. A reader may be
- * slow because of its link, or because of its own client.
+ * An answer is closed when nobody has read it for `REST_MS`, or for `IDLE_MS` if `OPEN_MAX` answers are open. A reader
+ * may be slow because of its link, or because of its own client.
  */
 const IDLE_MS = 15_000;
 const REST_MS = 300_000;
@@ -94,7 +95,9 @@ export class OpenAnswers {
     return this.#turns.run(this.#longReply(reply, field, rows, reader, paging), reader);
   }
 
-  /** See `RowVersions.changes`. Null for a list that is too long for one turn. */
+  /**
+   * The rows that the caller lacks, given the versions that it knows. Null for a list that is too long for one turn.
+   */
   changes(
     list: unknown,
     recordOf: (row: never) => object,

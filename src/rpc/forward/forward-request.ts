@@ -1,5 +1,7 @@
 // Sends a request to another agent and reads the reply. `serve-forwarded.ts` is the other end. Both are encoded by
 // `codec/value.ts`. An agent ignores fields that it does not know, so new fields must be optional.
+//
+// A long list comes in pages (`forward-in-pages.ts`). Several small requests may share one call, which is a batch.
 import { decode, encode } from "../../codec/value.ts";
 import { hasPlainWireForm, valueForm } from "../../endpoint/endpoint-list.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -33,7 +35,7 @@ const COMMAND_TIMEOUT_MS = 15_000;
 /** A blocking query waits up to a sixteenth longer than requested. */
 const JITTER_SHARE = 1 / 16;
 
-/** A list of up to about this many pages is read whole, even by a caller that takes a rest. */
+/** A list of up to about this many pages is read whole, even for a caller that could take it page by page. */
 const WHOLE_PAGES_MAX = 8;
 
 /**
@@ -51,9 +53,9 @@ export interface CallTarget extends Callee {
   /** `limits.rpc_client_timeout`. If positive, it replaces the usual timeout and `holdMs`. */
   readonly timeoutMs?: number;
   readonly onlyIf?: Freshness;
-  /** Without them, a wide read goes on if its caller leaves. */
+  /** Without timers, a read of many rows goes on at the peer if its caller leaves. */
   readonly timers?: Timers;
-  /** With them, the peer may send only the changed rows of a list. */
+  /** The lists that this agent got last. With them, the peer may send only the changed rows of a list. */
   readonly lists?: KnownLists | undefined;
 }
 

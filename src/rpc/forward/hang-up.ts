@@ -1,6 +1,7 @@
-// Ends a forwarded read whose caller has left. Calls share a connection, so the server cannot notice that by
-// itself. The query carries an id, and a second call names the ids that are no longer wanted. That call is only a hint:
-// if it is lost, the query runs to its end, or to that of its slice (`route.ts`).
+// Ends a forwarded read whose caller has left. Calls share a connection, so the server cannot notice that by itself.
+// The query carries an id, and a second call names the ids that are no longer wanted. That call is only a hint: if it
+// is lost, the query runs to its end. A blocking query is forwarded in slices of up to 30 s (`query-slices.ts`), so it
+// ends with the current one.
 import type { Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
 import { InFlight } from "../../util/in-flight.ts";
@@ -40,7 +41,10 @@ export function hangUp(
 /** Tells a query that its caller has left. */
 export type OnGone = NonNullable<QueryOptions["onGone"]>;
 
-/** A client that has closed only its sending side looks gone, but gets the answer to long work that is this short. */
+/**
+ * A client that has closed only its sending side looks gone, but still reads. So a hang-up is passed on only after this
+ * time, and work that is done by then is still answered.
+ */
 const SHORT_READ_MS = 250;
 
 /** How a read that may take long learns that its caller has left. Undefined for the other requests. */

@@ -1,5 +1,6 @@
-// Answers the batches of `request-batcher.ts`. Each request is checked, counted and authorized as if it had come alone.
-// One that fails does not affect the others, and one that would hold them up is sent back.
+// Answers the batches of `request-batcher.ts`, in which several small requests share one call. Each request is checked,
+// counted and authorized as if it had come alone. One that fails does not affect the others. One that would hold them
+// up is sent back unanswered, and its sender repeats it as a call of its own.
 import { decode, encode } from "../../codec/value.ts";
 import { mayBatch } from "../../endpoint/endpoint.ts";
 import { listIn } from "../../util/list-in-answer.ts";
@@ -20,7 +21,7 @@ import { type CallServer, digest, replyTo, requestOf } from "./received-call.ts"
 import { alreadyGone, type AnyRequest, type CommandRequest, type QueryRequest } from "../request.ts";
 import type { ListVersions } from "./row-versions.ts";
 
-/** A follower's largest batch holds fewer of the shortest writes. */
+/** The most writes that are accepted in a follower's batch. Even a full batch of the shortest writes has fewer. */
 const FOLLOWER_BATCH_MAX = 32_768;
 /** Once the answers have this size, the other queries are sent back. On a thin link, each would wait for all. */
 const REPLY_BYTES_MAX = 64 * 1024;
@@ -169,7 +170,8 @@ function admitWrite(
 
 /** The request of a call, or null if it must come alone. @throws as `requestOf`. */
 function batchable(host: CallServer, call: WireRequest, kind: "query" | "command"): AnyRequest | null {
-  // The sender repeats it as a call of its own, which waits for the code.
+  // The endpoint may be in code that is not loaded yet. The sender repeats the request as a call of its own, which
+  // waits for that.
   if (!host.endpoints.has(call.name) && host.loadRest()?.catch(() => {}) !== undefined) return null;
   // A query that cannot be answered at once is sent back, so nobody waits for its long work.
   const request = requestOf(host, call, alreadyGone);

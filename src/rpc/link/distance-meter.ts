@@ -1,4 +1,5 @@
-// The round trip of a link without its queue, for operators. It falls at once, and rises only if it stays up.
+// Measures the round trip of a link without the delay of its queue, for operators. A queue can only make a sample
+// longer. So the figure falls at once, but rises only after a series of longer samples.
 
 const SAMPLES_MIN = 4;
 const DOUBT_MS = 50;

@@ -1,5 +1,6 @@
-// Decides when a call has failed (DESIGN.md, "Links"). It has three deadlines: idle, minimum rate and total. Its size
-// is never a reason.
+// Decides when a call has failed (DESIGN.md, "Links"). A large call on a thin link may rightly take long, so its size
+// alone never ends it. It has three deadlines: its peer has been silent for too long (idle), its bytes move too slowly
+// (minimum rate), or the operator's limit has passed (total).
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { CallCarrier, CallKind, CallTracker } from "../../platform.ts";
 import { FIRST_SILENCE_MS, type Link, LOWEST_BYTES_PER_MS } from "./link.ts";
@@ -29,7 +30,10 @@ export interface CallTerms {
 
 /** The further time of an open-ended call. It lets a page cross another link at the lowest rate. */
 const OPEN_ENDED_MS = 300_000;
-/** How long other connections vouch for a silent web request. Its own may have died unnoticed. */
+/**
+ * How long traffic on other connections counts as a sign of life for a silent web request. It is limited, because the
+ * request's own connection may have died unnoticed.
+ */
 const VOUCHED_MS = 60_000;
 const REPEATABLE_VOUCHED_MS = 10_000;
 /** A peer from which nothing at all arrives gets the time for this much, or for the largest single call. */

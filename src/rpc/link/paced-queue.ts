@@ -1,5 +1,6 @@
-// The large messages that wait for one connection. They leave in pieces, as the window allows. Small messages do not
-// queue here, so they wait behind one window at most.
+// The large messages that wait for one connection. They leave in pieces, as the send window allows (`send-window.ts`).
+// Small messages do not queue here, so they wait behind one window at most. A piece may be followed by a numbered mark.
+// The receiver echoes it, which frees that part of the window.
 import { type OnBytesCarried, SendWindow } from "./send-window.ts";
 
 /** A message up to this size is never cut, and waits only if its order matters. */

@@ -1,5 +1,6 @@
-// Spaces out the pieces on a thin link that is full. Its queue may hold only a few packets. After a loss the echoes
-// come all at once, and a window that was refilled at once would cause the next loss.
+// Spaces out the pieces of large messages on a thin link that is full. Its queue may hold only a few packets. After a
+// loss, the receiver's acknowledgements (the echoes of `send-window.ts`) come all at once, and a window that was
+// refilled at once would cause the next loss.
 
 /** Pieces leave this much faster than the best recent rate, so that a faster link is found. */
 const GAIN = 1.25;

@@ -1,4 +1,5 @@
-// The timeout for a body on its way to or from a client, a peer, a storage or Consul. Its size is never a reason.
+// The timeout for a body on its way to or from a client, a peer, a storage or Consul. It judges progress, not the total
+// time, so a large body never fails just because of its size.
 import { LOWEST_BYTES_PER_MS } from "./link.ts";
 
 /** The part of `Timers` that a timeout needs. */
@@ -60,7 +61,7 @@ export class ProgressTimeout {
     this.#timer = null;
   }
 
-  /** A fast start saves no time for later. */
+  /** Earns time back for these bytes, but only up to the limit. So a fast start saves no time for later. */
   moved(bytes: number): void {
     this.#count();
     if (this.#leftMs < this.#limitMs)

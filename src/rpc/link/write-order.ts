@@ -1,5 +1,8 @@
 // Keeps the writes of one key in order while no single connection does. A client that gives up a write may write the
 // key again. If that write overtook the first, the older value would win.
+//
+// A write's subject is its kind of record and its key, such as "kv app/config". A write waits for the earlier ones
+// whose subject is a prefix of its own, or the other way round. So "" waits for all.
 
 /** With this many subjects, the next write follows all of them and stands for them. That keeps the search short. */
 const SUBJECTS_MAX = 64;

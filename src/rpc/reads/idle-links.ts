@@ -1,4 +1,5 @@
-// Decides which blocking queries cross a billed link, and keeps the idle queries of each such link.
+// Decides which blocking queries cross a billed link: one to or from a Worker, where each call costs money. Each such
+// link gets an `IdleQueries`, which lets all queries that see no changes wait in one shared call.
 import type { Gate } from "../acl-gate.ts";
 import type { Answer } from "../answer.ts";
 import type { DatacenterRouter } from "../route/datacenter-router.ts";
@@ -9,9 +10,12 @@ import type { PeerClient } from "../wire/peer-calls.ts";
 import type { QueryRequest } from "../request.ts";
 import type { Topology } from "../route/route-dependencies.ts";
 
-/** The reply also shows that the Worker lives, so a longer wait would only need pings. */
+/**
+ * How long the shared call to a Worker waits. Its reply also shows that the Worker lives, so a longer wait would only
+ * need pings.
+ */
 const TO_WORKER_MS = 45_000;
-/** A proxy in front of machines may allow no more than the usual slice. */
+/** How long a Worker's shared call waits. A proxy in front of machines may allow no more than the usual slice. */
 const FROM_WORKER_MS = 30_000;
 
 /** The agent that forwards. */
@@ -41,7 +45,7 @@ export class IdleLinks {
     const datacenter = request.datacenter || topology.datacenter;
     if (!this.#isBilled(datacenter)) return forward(request);
     const sent = router !== null && gate.isLocal(token) ? gate.standInFor(token, datacenter) : token;
-    // The answer is kept for the query's renewals, which may need its value.
+    // The answer is kept for when the client repeats the query, which may need its value.
     const whole = { ...request, read: { ...request.read, onlyNews: false } };
     return (this.#links.get(datacenter) ?? this.#add(datacenter)).read(whole, sent, forward);
   }

@@ -34,7 +34,8 @@ export async function inSlices<A, R>(request: QueryRequest<A, R>, host: SliceHos
       const onlyNews = read.onlyNews === true || waitMs < leftMs;
       const answer = await host.read({ ...request, read: { ...read, waitMs, fingerprint, asConsul, onlyNews } });
       ({ fingerprint } = answer.shared);
-      // A query that has waited for a whole slice is no new arrival in the next.
+      // A query that has waited for a whole slice has not just arrived, so the next slice is judged as a wait that goes
+      // on.
       if (asConsul === "arriving" && host.now() >= sliceEndMs) asConsul = "held";
       const hasMoved = waitIndexOf(answer, asConsul) > read.index || answer.shared.replaced === true;
       if (hasMoved || isGone || host.isEnding() || host.now() >= until) {

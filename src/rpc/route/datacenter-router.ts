@@ -48,7 +48,10 @@ const DOUBT_AGAIN_MS = 3000;
  * more often than that (`idle-links.ts`). If the link has a socket, its loss ends the query sooner.
  */
 const BILLED_SILENCE_MS = 50_000;
-/** The same for a Worker's calls over a socket. A reply costs a twentieth there, and another server can take over. */
+/**
+ * The same for a Worker's calls over a socket. A reply is billed at a twentieth of a request there, and another server
+ * can take over.
+ */
 const SOCKET_SILENCE_MS = 10_000;
 
 /** These errors mean that there was no reply. */
