@@ -1,4 +1,5 @@
-// Delivers a request within the datacenter: from a server to its leader, or from a client agent to a server.
+// Delivers a request within the datacenter, to this agent's upstream. For a server that is its leader, and for a client
+// agent it is the server that it uses.
 import type { Timer, Timers } from "../../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import { backoffMs } from "../../util/backoff.ts";
@@ -19,7 +20,10 @@ const STALLED_MS = 3000;
 const DOUBT_MS = 1000;
 /** The check is repeated for a request that should not block, and that another server could take over. */
 const DOUBT_AGAIN_MS = 3000;
-/** And for a write to a URL. Uploads share the link and may all end late, so only pings show that the server lives. */
+/**
+ * The interval of that check for a write to a server whose address is a URL. Uploads share the link and may all end
+ * late, so only pings show that the server lives.
+ */
 const UPLOAD_DOUBT_MS = 20_000;
 
 /**
@@ -95,7 +99,8 @@ export class UpstreamLink<T> implements RetryLink<T> {
 }
 
 /**
- * Runs a write on the leader that has received it. That rarely needs a second attempt, so it costs no delivery.
+ * Runs a write on the leader that has received it. That rarely needs a second attempt, so the first one skips the retry
+ * loop.
  * @param deliver takes over if the write certainly was not carried out.
  */
 export function firstAtLeader<A, R>(

@@ -1,6 +1,7 @@
-// Sends the small requests of one turn of the event loop to the upstream together: a client agent's reads and writes,
-// and a follower's writes. Each keeps its own token, result and retries, and a write its ID. `serve-batch.ts` is the
-// other end. It sends back whatever would hold up the others, and that request then goes alone.
+// Saves calls by sending the small requests of one turn of the event loop together: a client agent's reads and writes
+// to its server, and a follower's writes to its leader. That server is the upstream. Each request keeps its own token,
+// result and retries, and a write its ID. `serve-batch.ts` is the other end. It sends back whatever would hold up the
+// others, and that request then goes alone.
 import { mayBatch } from "../../endpoint/endpoint.ts";
 import type { Timer } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -61,7 +61,10 @@ export interface LocalServer {
   readonly leading: boolean;
   /** The id of the leader, if this server knows one. */
   readonly leader: string | null;
-  /** Set while another cluster counts on this server. It is the error for all requests but explicitly stale reads. */
+  /**
+   * Set while another cluster lists this server as one of its own, as after it came back empty and founded a new
+   * cluster. It is the error for all requests but explicitly stale reads.
+   */
   readonly fence?: Error | null;
   /** This server is the only one in its group. */
   readonly alone: boolean;

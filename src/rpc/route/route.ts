@@ -308,7 +308,7 @@ export class Route {
     return this.#options.gate.follow(request, this.#options.agent, refused);
   }
 
-  /** Gives the write a name when it is first forwarded. The name stays in use until the write has ended. */
+  /** Gives the write its write ID when it is first forwarded. The ID stays in use until the write has ended. */
   async #write<A, R>(request: CommandRequest<A, R>): Promise<R> {
     const { requestIds } = this.#options.client;
     let { write } = request;

@@ -1,8 +1,10 @@
-// Lets TLS carry calls in place of the seal, once both ends of a connection have proved that they have a gossip key.
+// Saves encrypting a call twice. TLS carries calls in place of the seal, once both ends of a connection have proved
+// that they have a gossip key.
 //
-// The proof is a probe (sealed-peers.ts) whose body is the connection's channel binding, and a sealed reply that
-// repeats it. No other connection has that binding, so a proof cannot be replayed, nor relayed by somebody who has only
-// a certificate. An agent that cannot read the binding answers it as any other probe, and calls stay sealed.
+// The proof is a probe: a sealed call that is addressed to nobody (sealed-peers.ts). Its body is the connection's TLS
+// channel binding, and a sealed reply repeats it. No other connection has that binding, so a proof cannot be replayed,
+// nor relayed by somebody who has only a certificate. An agent that cannot read the binding answers it as any other
+// probe, and calls stay sealed.
 import type { OutgoingConnection, TlsConnection } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { equal } from "../../util/bytes.ts";

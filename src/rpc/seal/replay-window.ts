@@ -30,8 +30,9 @@ export class ReplayWindow {
 const LARGE_MAX = 256;
 
 /**
- * The record of one sender's large calls. A counter also counts what a sender sends to others, so a busy one passes
- * the window while a large call is still crossing a thin link. So these calls are also listed.
+ * The counters of one sender's recent large calls. A sender has one counter for all its peers. So while a large call
+ * crosses a thin link, a busy sender may count so far that the call falls out of the window. This list still accepts
+ * it, once.
  */
 export class ReplayList {
   /** In ascending order. */

@@ -67,7 +67,7 @@ interface Target {
   readonly version: number;
 }
 
-/** The call has not left when its probe has. */
+/** A tracker for the probe that precedes a call. It does not report the call as sent when only the probe has left. */
 const forProbe = (tracker: CallTracker): CallTracker => ({
   kind: tracker.kind,
   link: tracker.link,

@@ -16,7 +16,10 @@ const SERVERS_ONLY = /^\/raft\/|^\/rpc\/1\/(?:hello|backup-proof|read-index|call
 /** Captures the path of a SPIFFE ID in the trust domain of the servers' own CA. */
 const ISSUED_ID = /^spiffe:\/\/[^/]+\.consul(\/.*)$/i;
 
-/** Starts the URI that says how many lock-outs came before a client agent's certificate. */
+/**
+ * Starts the URI in a client agent's certificate that says how many lock-outs came before it was issued. A lock-out
+ * revokes a compromised node.
+ */
 export const GENERATION_URI = "urn:proconsul:generation:";
 
 /** What the other end of a connection has proved. */

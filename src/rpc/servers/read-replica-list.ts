@@ -1,9 +1,10 @@
 // The read replicas that a client agent asks first. It sticks to one, chosen at random, so agents spread over them. One
-// that fails or refuses gets a rest, and the read goes on to the next one or to a voter without a pause. One that is
-// much farther away than the agent's server, or than another replica, is passed over.
+// that fails or refuses gets no reads for a while (it rests), and the read goes on to the next one or to a voter
+// without a pause. One that is much farther away than the agent's server, or than another replica, is passed over.
 //
-// Reads and writes now go to different servers. So after any other server has answered, the replica must first catch
-// up with the leader ("current"). A stale read there then shows this agent's own writes, and never goes back.
+// The agent's reads and writes thus go to different servers. So after any other server has answered, the replica must
+// first catch up with the leader ("current"). A stale read there then shows this agent's own writes, and never goes
+// back.
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
 import { SILENT, whileUpstream } from "../route/forward-in-datacenter.ts";

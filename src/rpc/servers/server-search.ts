@@ -12,7 +12,7 @@ export const NEAR_MS = 25;
 export const isFarther = (roundTripMs: number | null, thanMs: number | null): boolean =>
   roundTripMs !== null && thanMs !== null && roundTripMs > 2 * thanMs + NEAR_MS;
 
-/** The search for one reason. */
+/** One search: either for a server that has a leader, or for a nearer one. */
 export class ServerSearch {
   readonly #clock: { readonly now: number };
   readonly #random: Random;
@@ -35,7 +35,7 @@ export class ServerSearch {
   /** Resolves to the next of the candidates if that is better, and otherwise to null. */
   async next(candidates: readonly Peer[], isBetter: (peer: Peer) => Promise<boolean>): Promise<Peer | null> {
     if (candidates.length === 0) return null;
-    // The last search was long ago, so its reason has passed.
+    // The last search was long ago, so this is a new problem, and the pauses start short again.
     if (this.#clock.now - this.#nextMs > 2 * this.#pauseMsMax) this.#tries = 0;
     const candidate = candidates[this.#tries % candidates.length]!;
     this.#isAsking = true;

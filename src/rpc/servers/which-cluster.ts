@@ -34,7 +34,10 @@ export interface Successor {
   readonly isConfirmed: boolean;
 }
 
-/** Begins the cluster ID of a fenced server. No agent's ID equals that one, so those that had adopted it give it up. */
+/**
+ * Begins the cluster ID of a fenced server: one that refuses requests, because another cluster lists it as its own. No
+ * agent's ID equals that one, so those that had adopted it give it up.
+ */
 export const FENCED_PREFIX = "fenced ";
 
 /** True if the first server's Raft configuration has the second one's node ID or address. */
@@ -42,8 +45,9 @@ const countsOn = ({ servers }: ClusterIdentity, { id, address }: Peer): boolean 
   servers.some((each) => each.id === id || each.address === address);
 
 /**
- * Of two servers of different clusters, true if the first is to give up its data: the other counts on it, and it has
- * not got a working cluster that counts on the other in turn.
+ * Of two servers of different clusters, true if the first is the stray, which is to give up its data. The other's Raft
+ * configuration must list it. If each lists the other, the stray is the one without a leader, provided that the other
+ * has one.
  */
 export const isStrayFrom = (server: ClusterIdentity, other: ClusterIdentity): boolean =>
   countsOn(other, server) && (!countsOn(server, other) || (other.hasLeader === true && server.hasLeader !== true));

@@ -27,7 +27,10 @@ const UNSENT =
   /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|a tunnel to|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL|Too many subrequests/i;
 /** Captures the human-readable part of an OpenSSL error. */
 const OPENSSL = /^[0-9A-F]+:error:[0-9A-F]+:[^:]*:[^:]*:([^:]*):[\s\S]*$/;
-/** `fetch` hides the handshakes, which measure other links. So a call has this much more time until one is answered. */
+/**
+ * Other links are measured by their handshakes, but `fetch` hides those. So a call has this much more time until one is
+ * answered.
+ */
 const HANDSHAKES_MS = 2000;
 const REASON_BYTES_MAX = 300;
 const PAGE_BYTES_MAX = 16_384;

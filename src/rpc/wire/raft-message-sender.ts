@@ -110,7 +110,10 @@ class Lane {
   #calls = 0;
   /** The newest call, until it has left or ended. */
   #newest: Call | null = null;
-  /** The call that hung and was passed. The peer may be busy with it, until it ends or other entries are answered. */
+  /**
+   * A call that hung, so that the next one was sent without waiting for it. The peer may be busy with it, until it ends
+   * or other entries are answered.
+   */
   #passed: Call | null = null;
   /** How long the peer last took to answer entries. */
   #lastEntriesMs = 0;
