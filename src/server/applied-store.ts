@@ -1,4 +1,8 @@
-// The store behind a server's log. It applies committed entries, and is replaced by snapshots and restores.
+// The store behind a server's log. It applies committed entries, and is replaced by snapshots and restores. If history
+// is on, it passes each change to the recorder, which keeps the store's past.
+//
+// On table storage, as in a Durable Object, each change is saved together with a mark: the log position that the tables
+// have reached, and the recorder's own position.
 import { decode, LOG_ENTRY } from "../codec/value.ts";
 import type { LoadedLog, Platform } from "../platform.ts";
 import { reconcileLog } from "../raft/options.ts";
@@ -33,7 +37,10 @@ const COPIED_BYTES_MAX = 4 * 1024 * 1024;
 /** Earlier versions seldom compacted the log of a server that sleeps. Each start would read all of it. */
 const LEFT_ENTRIES_MAX = 256;
 
-/** From this size on, the memory of a value is worth more than the time to decode its entry. */
+/**
+ * From this size on, the server decodes the entry of its own command, so that the store and the log share the value's
+ * memory. That is worth more than the time to decode it.
+ */
 const SHARED_BYTES_MIN = 16 * 1024;
 
 /** A write of this server that waits for its entry to be applied. */

@@ -1,5 +1,7 @@
-// Keeps a server with little memory from filling itself until it dies: it warns early, and refuses what would grow the
-// held tables beyond the platform's budget. It decides before a command enters the log, so the log is the same for all.
+// Keeps a server with little memory, such as a Durable Object, from filling itself until it dies. Keys stay on storage,
+// but the catalog, the sessions and some other tables are held in memory once they are used. The guard warns early, and
+// refuses what would grow those held tables beyond the platform's budget. It decides before a command enters the log,
+// so the log is the same for all.
 import { type Written, writtenBy } from "../state/commands/growth.ts";
 import type { Command } from "../state/command.ts";
 import { RESERVE, rowBytes } from "../state/storage/held-rows.ts";
@@ -28,7 +30,10 @@ const KINDS: readonly (readonly [table: RegExp, kind: string])[] = [
 
 /** Sessions may always take this part of the limit, whatever else is held, so that locks keep working. */
 const SESSION_ROOM = 0.1;
-/** A new status is never refused. So outputs stop at this part of the limit, or the checks could not be loaded. */
+/**
+ * A check's new status is never refused, and it brings its output along. So new outputs are cut from this share of the
+ * limit on, or the checks could grow too large to be loaded.
+ */
 const OUTPUTS_UNTIL = 0.8;
 
 /** The guard of a server whose platform has tables and a memory budget. */

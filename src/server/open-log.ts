@@ -54,7 +54,7 @@ export async function openLog(host: LogHost): Promise<Consensus> {
         const address = server.addressOf(other);
         if (address === null) return;
         platform.knock?.(address, holdMs, (isAccepted) => {
-          // A stray server at that address is no stalled member.
+          // A server of another cluster at that address accepts connections too, but it is no stalled member.
           const isOpen = isAccepted && !host.isStray(address);
           if (isOpen) reports.peerStalled(other);
           told(isOpen);

@@ -1,5 +1,6 @@
-// The one hook by which a feature can keep the store's past. It is closer to the apply loop than a part: on table
-// storage its mark is saved in the same transaction as each entry.
+// The one hook by which a feature can keep the store's past, as the history does. It is not a `ServerPart`, because it
+// must be closer to the apply loop. Its mark says how far it has recorded, and on table storage that is saved in the
+// same transaction as each entry.
 import type { SnapshotPoint } from "../raft/types.ts";
 import type { Answer } from "../rpc/answer.ts";
 import type { QueryRequest } from "../rpc/request.ts";
@@ -29,7 +30,7 @@ export interface Recorder {
   /** A snapshot is about to be taken. After it, the log can no longer rebuild the record. */
   flush(): Promise<void>;
   snapshotTaken(): void;
-  /** The disk has refused a write for lack of space. */
+  /** The disk has refused a write of the log for lack of space. */
   giveWay(): void;
 }
 

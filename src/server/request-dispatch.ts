@@ -1,4 +1,4 @@
-// Takes a server's queries and commands through the gate, and on to its reads or its writes.
+// Takes a server's queries and commands through the ACL gate, and on to its reads or its writes.
 import { loadPatterns, loadPatternsFor } from "../filter/regex.ts";
 import type { Answer, SharedRead } from "../rpc/answer.ts";
 import type { Gate } from "../rpc/acl-gate.ts";
@@ -39,7 +39,7 @@ export class ServerRequests {
     this.#metrics = new QueryMetrics(meter, () => platform.now());
   }
 
-  /** See `LocalServer.query`. */
+  /** Answers from this server's store. `LocalServer` has the guarantees and the errors. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { aclDuties, acl, reads, gate, instruments } = this.#server;
     const hold = aclDuties.settingUp ?? patternsFor(request);
@@ -70,7 +70,7 @@ export class ServerRequests {
     shared.countUse?.(0);
   }
 
-  /** See `LocalServer.command`. */
+  /** Runs a command on this server. `LocalServer` has the errors. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     const { aclDuties, acl, gate } = this.#server;
     const hold = aclDuties.settingUp ?? patternsFor(request);

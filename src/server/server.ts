@@ -172,7 +172,7 @@ export class Server implements LocalServer {
     return this.#leadership.leader;
   }
 
-  /** See `LocalServer.fence`. */
+  /** Set while another cluster lists this server as its own. It then refuses all requests but stale reads. */
   get fence(): OperationalError | null {
     return this.#leadership.fence;
   }

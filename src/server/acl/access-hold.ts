@@ -1,5 +1,6 @@
-// Makes changes to access wait while a restore carries the present tokens over. Otherwise a token that is deleted in
-// that moment would return.
+// Makes changes to access (tokens, policies and the like) wait during a restore. A restore may copy the present tokens
+// into the snapshot, so that they go on working. A token that is deleted after that copy was made would otherwise
+// return.
 import type { CommandResult } from "../../state/command.ts";
 
 type Outcome = CommandResult | Promise<CommandResult>;

@@ -1,4 +1,7 @@
 // The leader's ACL work: it creates the built-in records and the initial management token, and deletes expired tokens.
+//
+// From format 6, it also notes the hash of that token's configured secret in the store. If an operator deletes the
+// token, a later leader then knows not to create it again.
 import type { AclPolicy, StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anonymousToken, builtinPolicies } from "../../acl/builtin-records.ts";
@@ -39,7 +42,10 @@ export class AclDuties implements ServerPart {
   firstPolicies: readonly Unindexed<AclPolicy>[] = [];
   /** The initial management token is created only with the built-in records, so that a deletion is for good. */
   createsManagementOnce = false;
-  /** A management token that is created with the built-in records, and is no setting. */
+  /**
+   * The secret of a management token that is created with the built-in records. It does not come from the
+   * configuration.
+   */
   bootstrapManagement = "";
   readonly #host: AclDutiesHost;
   #isActive = false;

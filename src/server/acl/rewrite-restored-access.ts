@@ -1,6 +1,7 @@
-// Rewrites a snapshot on its way into a restore, so that it has the access that the datacenter is to have afterwards.
-// Only the leader does this. The log gets an ordinary snapshot, which all servers apply alike, and there
-// is no moment at which the snapshot's own access counts.
+// Rewrites a snapshot on its way into a restore, so that it has the access (tokens, policies and the like) that the
+// datacenter is to have afterwards. Restored as it is, a snapshot would bring back deleted tokens and drop new ones.
+// Only the leader does this. The log gets an ordinary snapshot, which all servers apply alike, and there is no moment
+// at which the snapshot's own access counts.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import { FrameReader } from "../../codec/snapshot-frame.ts";
 import { decode } from "../../codec/value.ts";

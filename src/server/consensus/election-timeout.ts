@@ -9,7 +9,10 @@ import type { RaftTimings } from "../../raft/types.ts";
  */
 const ELECTION_TIMEOUT_MS = 100;
 const MULTIPLIER_MIN = 5;
-/** The random wait before a campaign takes the rest, so a stalled leader is replaced at about Consul's timeout. */
+/**
+ * The grace period for a stalled leader, as a share of Consul's timeout. The random wait before a campaign takes the
+ * rest, so such a leader is replaced at about that timeout.
+ */
 const GRACE_SHARE = 0.9;
 /** How many heartbeats a leader sends within an election timeout, and how many while all are answered in time. */
 const HEARTBEATS_PER_TIMEOUT = 10;
@@ -23,7 +26,8 @@ const COMMIT_NOTIFY_MS = 5;
 export function raftTimings({ multiplier, silenceMs, heartbeatTimeoutMs }: RaftConfig): RaftTimings {
   const usualMs = Math.max(MULTIPLIER_MIN, multiplier) * ELECTION_TIMEOUT_MS;
   const electionTimeoutMs = silenceMs > 0 ? silenceMs : usualMs;
-  // The lease does not grow with `election_timeout`, because a restarted server promises only its own timeout.
+  // The lease does not grow with `election_timeout`. It relies on followers not voting while it lasts, and a restarted
+  // server waits only for its own timeout.
   const baseMs = Math.min(usualMs, electionTimeoutMs);
   const heartbeatMs = baseMs / HEARTBEATS_PER_TIMEOUT;
   return {

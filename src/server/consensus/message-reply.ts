@@ -1,5 +1,6 @@
 // Collects responses to a peer's Raft messages, to send them back in the call's reply. A reply to entries waits for the
-// disk, so that the acknowledgement needs no separate call. The wait is short, because it may block the sender's lane.
+// disk, so that the acknowledgement needs no separate call. The wait is short, because the sender may hold its next
+// entries back until it has the reply.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Message } from "../../raft/types.ts";
 

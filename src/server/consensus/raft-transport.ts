@@ -34,7 +34,10 @@ export interface RaftTransportOptions {
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
-/** The least time that a server may be silent on a control call and on entries. A stalled one is not lost at once. */
+/**
+ * The least time that a server may be silent on a call with heartbeats or votes, and on one with entries. So a server
+ * that has only stalled is not given up at once.
+ */
 const CONTROL_MS_MIN = 1000;
 const ENTRIES_MS_MIN = 2000;
 /** A witness may have to be woken. Writes may depend on it, so they do not wait that long behind a lost call. */

@@ -1,4 +1,5 @@
-// Completes entries whose data the Raft machine has released, from the stored log.
+// To save memory, the Raft machine releases the data of large entries once they are applied. This reads that data back
+// from the stored log, for example for a follower that lacks those entries.
 import type { LogStore } from "../../platform.ts";
 import type { Entry, LogEntry, RaftEffect, RaftInput, ReleasedEntry } from "../../raft/types.ts";
 import { OperationalError } from "../../types/error.ts";

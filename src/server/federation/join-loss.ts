@@ -27,7 +27,8 @@ const identityOf = (row: GlobalAclRow): string => ("SecretID" in row ? row.Secre
 const TABLES = { all: ["aclTokens", "aclPolicies", "aclRoles"], rules: ["aclPolicies", "aclRoles"], none: [] } as const;
 
 /**
- * Finds no loss if the two are joined already. What differs between them is then ordinary lag.
+ * What the first copy would cost this datacenter. It finds no loss if the two are joined already, which a record that
+ * they have in common shows. What differs between them is then ordinary lag.
  * @param acls the ACL records that are at stake
  */
 export async function lossOfJoin(

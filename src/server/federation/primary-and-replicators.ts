@@ -1,8 +1,10 @@
 // Federation as seen by one server. Every server knows the primary datacenter, which takes the writes that apply to all
 // datacenters. The leader runs the replicators: it reads the primary's identity from every other datacenter,
-// configuration entries and ACLs from the primary, and keys according to `kv_replication`.
-// Moving the primary is safe because the epoch only increases in each datacenter's log, the old primary commits its
-// step-down first, and the new primary copies all of its entries before taking over.
+// configuration entries and ACLs from the primary, and keys according to `kv_replication`. Each is one link. If either
+// end sleeps when idle, the link rests: it polls in place of blocking queries.
+//
+// Each move of the primary has a higher epoch. Moving is safe because the epoch only increases in each datacenter's
+// log, the old primary commits its step-down first, and the new primary copies all of its entries before taking over.
 import type { AclConfig } from "../../config/config-types.ts";
 import { configEntryList } from "../../endpoint/config-entries.ts";
 import type { FederationStatus, FederationView, LinkStatus } from "../../endpoint/federation-view.ts";

@@ -1,5 +1,8 @@
-// Lets a server that wakes leave its sessions on storage until the first of them may expire. One stored time, named by
-// the index of the sessions, stands for all their deadlines. A write by any version changes that index.
+// Saves a server that sleeps from loading all its sessions at each wake-up, only to set their TTL timers. It stores one
+// time, that of the earliest expiry, and leaves the sessions on storage until then.
+//
+// The time is stored under the index of the last change to any session. A write of a session changes that index,
+// whichever version of Proconsul makes it, so an outdated time is never found.
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";

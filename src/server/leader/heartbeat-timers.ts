@@ -1,4 +1,6 @@
-// The leader's timers for checks of type "heartbeat": see "Heartbeats in the catalog" in ../DESIGN.md.
+// The leader's timers for checks of type "heartbeat". An instance that registers straight in the catalog has no agent
+// to count its TTL, so the leader does. Each repeat of the registration is a heartbeat. See "Heartbeats in the catalog"
+// in ../DESIGN.md.
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -11,7 +13,10 @@ import type { HealthCheck } from "../../types/records.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import { RenewedTimers } from "./renewed-timers.ts";
 
-/** Where deadlines are stored, one is this fraction of its time late, so that not every heartbeat writes a row. */
+/**
+ * A server that sleeps stores its deadlines. It adds this share of the TTL to each, so that not every heartbeat writes
+ * a row.
+ */
 const SLACK_SHARE = 0.5;
 
 /** The server that leads. */

@@ -119,12 +119,14 @@ export class LeaderDuties implements ServerPart {
     return this.#lockDelays.delayed(key, platform.now());
   }
 
-  /** See `PrepareContext`. */
+  /** Restarts the TTL of a heartbeat check without the log. False if only a write can keep the check. */
   renewHeartbeat(node: string, checkId: string): boolean {
     return this.#leading && this.#heartbeats.renew(node, checkId);
   }
 
-  /** A result is kept even if its write has changed nothing. */
+  /**
+   * The result of a write with an idempotency key is kept even if the write has changed nothing, so it needs a sweep.
+   */
   commandDone(): void {
     if (this.#leading) this.#resultSweeper.schedule();
   }

@@ -87,7 +87,7 @@ export function poolNodes(datacenter: string, state: StateStore, except: readonl
   const isThere = (name: string): boolean => state.check(name, SERF_HEALTH).value?.Node === name;
   if (state.held !== null && state.held.counts.members === [...names].filter(isThere).length) return [];
   return state.nodes().value.flatMap(({ Node: name, ID: id, Address: address, Datacenter }) => {
-    // Whoever may write one URL could give their node a check of that name.
+    // The node of URL checks is no member, but whoever may write one URL could give it a check named `serfHealth`.
     const health = names.has(name) || (name === URL_NODE && id === "") ? null : state.check(name, SERF_HEALTH).value;
     return Datacenter !== datacenter || health === null
       ? []

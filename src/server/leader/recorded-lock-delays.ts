@@ -1,5 +1,6 @@
-// Enforces the lock delays that the store records from format 6, and writes checkpoints of what is left of them, as
-// etcd does for leases. See "Lock delays" in state/DESIGN.md.
+// Enforces lock delays: after a session has ended, its keys cannot be locked for a while. From format 6 the store
+// records each delay with the time that remains, so that it outlasts an election. The leader counts that time down, and
+// writes checkpoints of what is left, as etcd does for leases. See "Lock delays" in state/DESIGN.md.
 import type { Timers } from "../../host/timers.ts";
 import { traitsOf } from "../../host/traits.ts";
 import type { Platform } from "../../platform.ts";
@@ -8,7 +9,7 @@ import { LOCK_DELAY_MAX_MS } from "../../state/lock-delay-rules.ts";
 import type { DelayedKeys } from "../../state/tables/lock-delays.ts";
 import { ExpirySweeper } from "./expiry-sweeper.ts";
 
-/** The next leader repeats the time since the last checkpoint. */
+/** The time between two checkpoints. The next leader goes on from the last one, so it repeats up to this much. */
 const CHECKPOINT_MS = 5000;
 
 /** Its times are on the monotonic clock. */

@@ -1,5 +1,6 @@
-// Timers that end something unless it is renewed in time. A server that wakes from sleep resumes them from storage: it
-// may be started for every request, so restarted timers would never fire.
+// Timers that end something, such as a session, unless it is renewed in time. A server that sleeps stores their
+// deadlines, and resumes from those when it wakes. It may be started anew for every request, so timers that began again
+// at each start would never fire.
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { WorkQueue } from "../../host/work-queue.ts";

@@ -17,7 +17,7 @@ const WRITTEN_SHARE = 0.5;
 const ttlMsOf = ({ TTL }: Session): number => (TTL === "" ? 0 : parseDuration(TTL) / nsPerMs);
 
 export class SessionTimers {
-  /** Starts the timers that were put off. */
+  /** A server that wakes may not have loaded its sessions yet (deferred-sessions.ts). This starts their timers. */
   beforeReading: (() => void) | null = null;
   readonly #running: RenewedTimers;
   /** The sessions whose expiry is on its way through the log. */

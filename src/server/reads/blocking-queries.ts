@@ -120,7 +120,10 @@ export async function confirmAfterWait<A, R>(
   return replaced === true ? { ...answer, shared: asReplaced(answer.shared) } : answer;
 }
 
-/** On storage, keys are not counted first. A read is tried at once, and starts over as a wide one if it is long. */
+/**
+ * Runs the query now. A wide read, which has many rows, is done in turns. On storage, counting its keys first would
+ * bill them twice. So a read is tried at once, and starts over as a wide one if it is long.
+ */
 function readNow<A, R>(room: WaitingRoom, request: QueryRequest<A, R>): SharedRead<R> {
   const { host } = room;
   const { gate, state } = host;
@@ -139,7 +142,7 @@ function readNow<A, R>(room: WaitingRoom, request: QueryRequest<A, R>): SharedRe
   return gate.read(request, state, isPlain ? long : asConsul(host.cache, long));
 }
 
-/** Gives the answers of a runner Consul's indexes. */
+/** Gives a runner's answers the indexes that Consul would report, which often follow a whole table. */
 function asConsul(cache: ReadCache, runner: QueryRunner): QueryRunner {
   return {
     run: (state, endpoint, args) => cache.asConsul(state, endpoint.name, args, runner.run(state, endpoint, args)),
@@ -165,7 +168,8 @@ function computed<A, R>(
   const turns = turnsOf(timers);
   const { endpoint, token, source, isReceived } = request;
   const owner = { token, name: endpoint.name, onGone: onGoneOf(request) };
-  // DNS and the agent's own work never wait for a place. The DNS of another agent arrives as `health.service`.
+  // Only a few large reads run at once, but DNS and the agent's own work never wait for that. The DNS of another agent
+  // arrives as `health.service`.
   const isUrgent = source === undefined || (isReceived === true && endpoint.name === "health.service");
   const isLarge = !isUrgent && (shared.weight ?? 1) >= weightOfRows(turns.rowsMax);
   const done = (isLarge ? turns.runIn(turns.reads, work, work.join(), owner) : turns.run(work.join(), owner)).then(

@@ -32,7 +32,9 @@ export class QueryInvalidation implements ServerPart {
     this.#host.cache.clear();
   }
 
-  /** Answers now come from elsewhere, or have other indexes. */
+  /**
+   * A migration has changed which system is the source of truth, so answers come from elsewhere or have other indexes.
+   */
   fenceMoved(): void {
     this.#host.cache.clear();
     this.blocking.replaced();

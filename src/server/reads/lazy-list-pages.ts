@@ -1,4 +1,5 @@
-// Reads a lazy list in pages, each when its reader asks for it.
+// Reads a long list page by page, each when its reader asks for it, so that the list is never in memory as a whole. A
+// lazy list yields its rows one at a time.
 import type { LazyList } from "../../endpoint/lazy-list.ts";
 import type { Shown } from "../../endpoint/wide-reads.ts";
 import type { WorkOwner, TurnScheduler } from "../../host/long-work-turns.ts";

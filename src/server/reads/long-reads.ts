@@ -1,10 +1,11 @@
-// On storage, a read is tried at once and starts over if it is long. So that one which is repeated is not billed
-// twice each time, the latest long reads are remembered.
+// On storage, each row that is read is billed, so nothing counts a query's rows first. The read is tried at once, and
+// starts over in turns if it proves long. That bills its first rows twice. So the latest long reads are remembered, and
+// a repeat of one skips the first try.
 import type { QueryRequest } from "../../rpc/request.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 
 const READS_MAX = 32;
-/** A read is then tried at once again, because its keys may have been deleted. */
+/** After this many skips, a read is tried at once again, because its keys may have been deleted. */
 const SKIPS_MAX = 15;
 
 /** The reads that were too long when they were last tried. */

@@ -31,7 +31,9 @@ const KEY_CHARS_AN_ANSWER = 1024;
 const ENTRY_BYTES = 4096;
 /** With more answers than this, one that is cheap to repeat is cached only on its second request. */
 const CROWDED_ANSWERS = 1024;
-/** Stands for every entry of the log. The store does not know it. */
+/**
+ * A topic that every entry of the log touches, for answers whose index is that of the log. The store does not know it.
+ */
 const LOG_TOPICS = ["log"];
 
 class CachedRead<R> implements SharedRead<R>, Viewed {
@@ -67,7 +69,10 @@ class CachedRead<R> implements SharedRead<R>, Viewed {
   }
 }
 
-/** The answer of a wide read for one set of rules. It is computed when somebody needs it. */
+/**
+ * The answer of a wide read, which has so many rows that it is built in turns. It holds for one set of ACL rules, and
+ * is computed when somebody needs it.
+ */
 class CachedWideRead<R> extends CachedRead<R> {
   readonly work: SharedWork<Shown<R>>;
 

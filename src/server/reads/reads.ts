@@ -153,7 +153,10 @@ export class Reads implements ServerPart {
     }
   }
 
-  /** A barrier is a billed write, and a token without rights is shown nothing that it would protect. */
+  /**
+   * Has the platform hold back the reply until it is sure that no other instance of this agent has taken over. That is
+   * a billed write, so it is skipped for a token without rights, which is shown nothing anyway.
+   */
   #barrier(rightsOf: () => ReturnType<Gate["identify"]>): void {
     const { platform } = this.#host;
     if (platform.barrier === undefined) return;

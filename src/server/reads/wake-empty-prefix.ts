@@ -1,6 +1,6 @@
 // Wakes queries on an empty prefix when another key in the folder above changes, as Consul does. A Spring application
-// that has just started waits on an empty prefix, and would see its first changed setting only after that wait.
-// A crowd is left waiting, because a change that they cannot see must not cost thousands of answers.
+// that has just started waits on an empty prefix, and would see its first changed setting only after that wait. If more
+// than `WOKEN_MAX` wait, none is woken, because a change that they cannot see must not cost thousands of answers.
 import type { StoreWaiters, WatchHandle } from "../../state/topic-waiters.ts";
 
 const WOKEN_MAX = 32;

@@ -18,7 +18,10 @@ const MIB = 1024 * 1024;
 const TURN_BYTES = 256 * 1024;
 /** An upload that is silent for this long is given up, because it blocks other restores. */
 const SILENCE_MS = 60_000;
-/** A recorder takes a restore in memory, with every row of the held tables. Above this size it restarts instead. */
+/**
+ * The history records a restore in memory, with every row of the tables that are held there. Above this size it leaves
+ * the restore out, and starts again from the new store.
+ */
 const RECORDED_BYTES_MAX = 16 * MIB;
 /** A frame is decoded as a whole. Only rows of the loaded tables can make one this large. */
 const FRAME_BYTES_MAX = 24 * MIB;

@@ -1,6 +1,8 @@
-// Decides whether a restore fits in the leader's memory. Until its last part, a server holds the old store, the new
-// store and the entries. Where that is tight, each frame gets an entry of its own, so that both stores can keep a
-// large value inside its entry. That takes more rounds, so a machine with room does not do it.
+// Decides whether a restore fits in the leader's memory. The snapshot goes through the log in parts, one in each entry.
+// Until the last part, a server holds the old store, the new store and those entries.
+//
+// Where that is tight, each frame (block) of the snapshot gets an entry of its own. A large value then stays inside its
+// entry, and both stores can point to it there. That takes more rounds, so a machine with room does not do it.
 import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";
 import { pacer, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -37,7 +39,10 @@ function freeBytes(host: MemoryFacts): number {
   return resident === undefined ? Infinity : resident.limit - resident.used;
 }
 
-/** True if a snapshot of this size may not fit. A tiny one is no more than a write, and may be a full server's cure. */
+/**
+ * True if a snapshot of this size may not fit. A tiny one costs no more than a write, and restoring it may be the way
+ * to empty a full server.
+ */
 export const isTight = (host: MemoryFacts, bytes: number): boolean =>
   bytes > MIB && ROOMY_FACTOR * bytes > freeBytes(host);
 

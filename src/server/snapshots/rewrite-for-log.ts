@@ -11,7 +11,10 @@ import { withMargin } from "./index-margin.ts";
 /** The records in one frame of the rewritten end. */
 const FRAME_RECORDS = 256;
 
-/** The bytes of the snapshot with a higher index, and with the access that `access` decides. */
+/**
+ * The bytes of the snapshot, with the tokens and other access that `access` decides. Its index is raised too, so that
+ * new servers do not repeat the fencing tokens of the old ones.
+ */
 export async function* rewritten(timers: Timers, snapshot: Chunks, access?: AccessRewrite): AsyncGenerator<Uint8Array> {
   const reader = new FrameReader(true);
   const writer = new FrameWriter();
