@@ -1,5 +1,5 @@
-// Refuses the requests that the store may not serve while another system is the source of truth. The agent that was
-// asked may then send them there.
+// Refuses the requests that the store may not serve while another system is the source of truth, as Consul is during a
+// migration. The agent that was asked may then send them there.
 import { FENCED } from "../state/commands/source-of-truth-fence.ts";
 import type { StateStore } from "../state/store.ts";
 import { refused } from "./consensus/proposal-errors.ts";

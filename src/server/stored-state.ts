@@ -1,5 +1,6 @@
-// Keeps the state in table storage, on platforms that have it. Each applied change is durable together with its log
-// position. So startup needs no snapshot or log replay, and compaction needs no snapshot either.
+// Keeps the state in table storage, on platforms that have it. Each applied change is durable together with the mark:
+// one row that has the log position, and what the store needs to open its tables. So startup needs no snapshot or log
+// replay, and compaction needs no snapshot either.
 import { decode, encode } from "../codec/value.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
@@ -84,7 +85,10 @@ export class StoredState {
     });
   }
 
-  /** Saves what a read has learned. If the storage takes no writes, a later read learns it again. */
+  /**
+   * A long read may have added to the summary of keys in the mark, so the mark is saved again. If the storage takes no
+   * writes, a later read finds the same again.
+   */
   #saveAgain(): void {
     if (this.#saved === null) return;
     const mark = decode(this.#marks.get(MARK) as Uint8Array) as Mark;

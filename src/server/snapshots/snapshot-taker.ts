@@ -21,7 +21,10 @@ const THRESHOLD_FACTOR_MAX = 8;
  * The log must also exceed the last snapshot's size, so that snapshots do not write more than the log.
  */
 const LOG_BYTES_MIN = 8 * 1024 * 1024;
-/** A threshold above the default raises that in proportion, up to the size at which a snapshot does not wait. */
+/**
+ * The assumed size of an entry. A `raft_snapshot_threshold` above the default raises `LOG_BYTES_MIN` in proportion, up
+ * to the size at which a snapshot does not wait for the interval.
+ */
 const ENTRY_BYTES = 512;
 /** A byte of log costs a follower at least this many times what a byte of a new snapshot costs the leader. */
 const REPLAY_COST = 8;
@@ -121,8 +124,9 @@ export class SnapshotTaker implements ServerPart {
   }
 
   /**
-   * Delays the reply to large entries, and so their senders, while the log outgrows the snapshot that will cut it.
-   * A snapshot needs many turns, and in a flood each turn adds megabytes that a start would have to load.
+   * Slows down those who send large entries while a snapshot is being written, by delaying the reply. Only a finished
+   * snapshot lets the log be cut. It needs many turns, and in a flood each turn adds megabytes that a start would have
+   * to load.
    */
   paced<T>(bytes: number, reply: T | Promise<T>): T | Promise<T> {
     if (bytes < LARGE_BYTES) return reply;

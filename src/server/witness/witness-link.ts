@@ -55,7 +55,10 @@ export class WitnessLink {
     this.#polls?.stop();
   }
 
-  /** Sends a response to a leading witness with the polls, since its reply may bring entries. False for all else. */
+  /**
+   * If this is a response to a witness that leads, sends it with the next poll, whose reply may bring entries. Returns
+   * false for any other message.
+   */
   carries(to: string, message: Message): boolean {
     if (to !== this.#leader?.id || message.type !== "append-response") return false;
     this.#polls!.send(message);

@@ -1,5 +1,7 @@
-// The calls that exchange Raft messages with a witness that leads. Each is a web request of its own, so a heartbeat
-// gets past a reply with entries. So does a message that builds on those entries. It must wait for them here, because
+// A witness cannot make calls. While it leads, a server polls it, and its Raft messages come in the replies.
+//
+// Each poll is a web request of its own, so the replies can overtake each other. That lets a heartbeat get past a slow
+// reply with entries. But a message that builds on those entries can get past too. It must wait for them here, because
 // its refusal would make the witness send them again.
 import { decodeBatch, encodeBatch, encodeMessage } from "../../codec/raft-message.ts";
 import type { Timers } from "../../host/timers.ts";

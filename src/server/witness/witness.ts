@@ -286,7 +286,10 @@ export class Witness {
     return { name, term, toVoter: isVoter(configuration, id), offset, checksum: crc32c(value.data), ...value };
   }
 
-  /** If the machine heard of the end any sooner, it would find the snapshot missing there, and offer it again. */
+  /**
+   * Reports a snapshot as sent, once the server's next request shows that the last part has arrived. If the machine
+   * heard of the end any sooner, it would find the snapshot missing there, and offer it again.
+   */
   #finish(id: string): void {
     const index = this.#finishing.get(id);
     this.#finishing.delete(id);
