@@ -1,4 +1,5 @@
-// Reads the facts that formats 2 and 3 keep in other records' fields, and converts them when the format version rises.
+// Formats 2 and 3 have no records for some facts, and keep them in other records' fields. For example, what a token is
+// for is written in its description. This file reads those facts, and converts them when the format version rises to 4.
 //
 // One reader stays in use at format 4. Released commands, and datacenters at earlier format versions, say what a new
 // token is for by its description. So that is read once, when the token is created.
@@ -83,7 +84,10 @@ export function derivedPurposes(tokens: readonly StoredToken[], invitations: rea
   return found.map(({ row, index }) => ({ ...row, IsCompromised: row.Purpose === "replication" && index < stolenAt }));
 }
 
-/** The accessor of the token whose description says that the recovery file was saved. */
+/**
+ * The accessor of the token whose description says that the operator has saved the recovery file, which holds the
+ * datacenter's keys.
+ */
 export const markAccessor = (datacenter: string): string =>
   uuid(sha256(utf8(`recovery file ${datacenter}`)).slice(0, 16));
 
@@ -98,7 +102,10 @@ export function describedMark(token: Unindexed<StoredToken> | null): SavedMark |
 /** An import of tokens changed the ModifyIndex of the bootstrap's row. */
 export const showsImport = (bootstrap?: Indexed | null): boolean => bootstrap?.CreateIndex !== bootstrap?.ModifyIndex;
 
-/** The creation time of the anonymous token stood for the ID of a primary and its secondaries. */
+/**
+ * True if two datacenters go back to the same primary. They have no common ID below format 4, so the creation time of
+ * the anonymous token, which secondaries copy, stands for one.
+ */
 export const haveOneOrigin = (anonymous?: StoredToken | null, other?: StoredToken | null): boolean =>
   anonymous?.CreateTime === other?.CreateTime;
 

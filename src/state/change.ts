@@ -1,4 +1,6 @@
-// The changes that a command makes. Their ordered list is the single source for topics, rollback and the state hash.
+// The changes that a command makes. Their ordered list is the single source for topics, rollback and the state hash. A
+// topic names something that a query can depend on, such as a key or a service. A change touches topics, which wakes
+// the blocking queries that wait on them.
 
 import { type ChangeOf, TABLE_BY_NAME, type TableName } from "./schema.ts";
 import type { RowChange } from "./table-descriptor.ts";

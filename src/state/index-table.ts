@@ -1,5 +1,6 @@
-// Holds the index of the last change to each topic, except KV topics. When a topic's subject is deleted, its entry
-// remains as a tombstone until it is reaped.
+// Holds the index of the last change to each topic, except KV topics. A topic names something that a query can depend
+// on, such as a service or a node. When its subject is deleted, its entry remains as a tombstone until it is reaped. A
+// reap raises the floor, which is the index that all topics without an entry report.
 
 import { createOrderedMap, type OrderedMap, type OrderedMapSnapshot } from "./storage/ordered-map.ts";
 import { StoredQueue } from "./storage/stored-indexes.ts";

@@ -1,6 +1,7 @@
-// The rule for copies: a link to the outside world belongs to the cluster that made it, and not to its data. So a
-// restore neither brings a link nor removes one, and only a rebuild that replaces the original inherits them.
-// docs/operating/backup.md lists every link, with the way to turn it on.
+// A cluster has links to the outside world, such as its backups or a datacenter that replicates from it. A test cluster
+// that is restored from its snapshot must not start to use them. So a link belongs to the cluster that made it, and not
+// to its data: a restore neither brings a link nor removes one, and only a rebuild that replaces the original inherits
+// them. docs/operating/backup.md lists every link, with the way to turn it on.
 //
 // Backups, alerts, gateways and replication rules follow a server's configuration, checks are run by the agent that
 // registered them, and `StateStore.lasting` keeps the cluster's own records of backups, alerts and a migration. URLs

@@ -8,9 +8,12 @@ import type { StateStorage } from "./storage/stored-tables.ts";
 
 const TABLE = "status-times";
 
-/** `troubleMs` is left out if it is `sinceMs`, and null if it is not known. */
+/**
+ * `sinceMs` is when the check got its status. `troubleMs` is when its instance or node got that status, which is
+ * earlier if another check began the trouble. It is left out if it is `sinceMs`, and null if it is not known.
+ */
 type Times = [sinceMs: number, troubleMs?: number | null];
-/** The index tells a time from one that a restore or an earlier version has outdated. */
+/** A stored row. Its times count only while the check has that index: a restore or an earlier version may change it. */
 type Row = [modifyIndex: number, ...Times];
 
 /**

@@ -23,7 +23,7 @@ export interface StateMark {
   level?: number;
   /** Only on storage. Earlier versions drop it with their first write, so it is never out of date. */
   keys?: SavedKeySummary;
-  /** The same holds for this. */
+  /** The memory that the loaded tables take. Like `keys`, it is only on storage, and is never out of date. */
   held?: HeldMark;
   /** Absent while no key has a deadline. */
   deadlines?: SavedDeadlines;

@@ -130,7 +130,7 @@ export class StateStore extends AclReads {
     return growthOf(this.tables, written);
   }
 
-  /** See `Tables.unloadIfOverfull`. */
+  /** Drops the rows that were loaded from storage once they take too much memory. Do not call it during a command. */
   unloadIfOverfull(): void {
     this.tables.unloadIfOverfull();
   }

@@ -15,7 +15,10 @@ import type { Table } from "./table-descriptor.ts";
 import { kv } from "./tables/kv.ts";
 import { Floor } from "./tombstone.ts";
 
-/** A smaller table is loaded even if the store is overfull, and this much of a larger one may be read row by row. */
+/**
+ * A store is overfull if its rows do not fit in memory. A table below this size is loaded even then, and this much of a
+ * larger one may be read row by row.
+ */
 const SMALL_BYTES = 256 * 1024;
 /** A restore carries the rows of these tables over, so they must not depend on the old storage. */
 const LASTING: ReadonlySet<string> = new Set<TableName>(["alerts", "alertMessages", "lockDelays", "initialTokens"]);
@@ -84,7 +87,10 @@ export class Tables {
     return rows;
   }
 
-  /** A store that is filled from a snapshot shares the memory with the one in use. */
+  /**
+   * True if the table gets stand-ins, which read each row from storage when it is used. So it is in an overfull store,
+   * and in one that is filled from a snapshot, which shares the memory with the one in use.
+   */
   #staysOnStorage({ name }: ListedTable): boolean {
     const { memory, isLoading = false } = this.#storage!;
     if (memory === undefined || LASTING.has(name)) return false;

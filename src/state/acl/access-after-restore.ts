@@ -1,5 +1,11 @@
 // Decides which tokens, policies, roles, auth methods, binding rules and invitations a datacenter has after a restore.
-// docs/operating/recovery.md states the rules.
+// An old snapshot would otherwise bring back deleted tokens, and drop newer ones. docs/operating/recovery.md states the
+// rules.
+//
+// There are four modes. `keep` leaves the datacenter's records as they are. `merge` adds the snapshot's to them.
+// `replace` takes the snapshot's, but keeps the tokens of the operator who restores, of agents and of other
+// datacenters. `undo` removes what an earlier restore has brought. In names, "ours" is the datacenter's and "theirs" is
+// the snapshot's.
 
 import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { policyHash, roleHash } from "../../acl/hash.ts";
@@ -206,7 +212,10 @@ function withoutOthersLinks(state: StateStore, rows: AccessRows): AccessRows {
   return kept;
 }
 
-/** At format 4, the token that noted a saved recovery file is not missed. */
+/**
+ * Below format 4, a token without rights notes that the operator has saved the recovery file, which holds the
+ * datacenter's keys. Later formats have a record for that, so such a token of the snapshot is left out.
+ */
 const withoutMarks = (rows: AccessRows): AccessRows =>
   rows.datacenterFacts.size > 0
     ? rows

@@ -27,14 +27,17 @@ export const GRANT_FIELDS: Fields<AclGrants> = {
   ),
 };
 
-/** The rows of a table, named by its topic, that have this name or link to this record. */
+/**
+ * The topic of those rows of a table that have this name, or link to this record. A blocking query that waits on it is
+ * not woken by the table's other rows.
+ */
 export const aclPartTopic = (
   table: string,
   by: "name" | "policy" | "role" | "method" | "service",
   name: string,
 ): string => partOf(table, `${by}:${fold(name)}`);
 
-/** The parts of its table that a token or a role is in, by its links. */
+/** Those topics for a token or a role: one for each policy, role and service that it names. */
 export function linkTopics(table: string, row: (AclGrants & { Roles?: AclLink[] }) | null): string[] {
   const { Policies = [], Roles = [], ServiceIdentities = [], TemplatedPolicies = [] } = row ?? {};
   return [

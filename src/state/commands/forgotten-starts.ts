@@ -1,5 +1,8 @@
-// Remembers the starts of dropped idempotency keys, so that no repeat of their writes looks new. See "Idempotency keys"
-// in ../DESIGN.md. All of this decides what a command does, so it can change only with the format version.
+// Keeps a repeated write from being applied again after its idempotency key has been dropped. A strict write carries
+// its start: the time of its first attempt. When a key is dropped, its start joins a few spans of time, and an unknown
+// key whose start lies in one of them is refused. See "Idempotency keys" in ../DESIGN.md.
+//
+// All of this decides what a command does, so it can change only with the format version.
 
 import type { Tables } from "../tables.ts";
 import { forgottenStarts, type Span } from "../tables/forgotten-starts.ts";

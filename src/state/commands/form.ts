@@ -15,8 +15,8 @@ const form = oneOf<{ type: string }, "type">(
 
 /**
  * Checks that every server can apply a command.
- * @param format version the group's format version. A server stops at a command that it does not know, again on each
- *   restart.
+ * @param formatVersion the group's format version. A server stops at a command that it does not know, again on each
+ * restart.
  * @throws OperationalError `invalid-request`, naming the field, if the command is malformed; `refused` if it needs a
  * higher format version.
  */

@@ -1,4 +1,5 @@
-// Estimates how much a command would add to the tables that are held in memory, without applying it.
+// Estimates how much a command would add to the tables that are held in memory, without applying it. A server with
+// little memory uses that to refuse the command before it enters the log (server/memory-guard.ts).
 import type { HealthCheck, NodeService, Unindexed } from "../../types/records.ts";
 import type { Command } from "../command.ts";
 import { rowBytes } from "../storage/held-rows.ts";

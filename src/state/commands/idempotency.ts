@@ -1,4 +1,11 @@
-// Applies a command at most once for its idempotency key. See "Idempotency keys" in ../DESIGN.md.
+// Applies a command at most once for its idempotency key, and keeps the result for repeats. See "Idempotency keys" in
+// ../DESIGN.md.
+//
+// A strict write also has a start: the time of its first attempt. It is refused if its key cannot be kept, or may have
+// been dropped already. A key with a sequence number is a slot, whose row the client's next write replaces. A row's
+// owner is the token that wrote it, and no owner may fill the table.
+//
+// The limits below decide what a command does, so they can change only with the format version.
 
 import type { FullKeys } from "../../types/full-keys.ts";
 import { isUuid } from "../../util/bytes.ts";

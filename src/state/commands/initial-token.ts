@@ -1,4 +1,5 @@
-// Remembers the secrets of `acl.tokens.initial_management`, and which of their tokens have been deleted.
+// Remembers the hashes of the secrets in `acl.tokens.initial_management`, and which of their tokens have been deleted.
+// Otherwise each new leader would create a deleted token again from its configuration.
 
 import { secretHash } from "../../acl/hash.ts";
 import { text } from "../../util/shape-check.ts";
@@ -21,7 +22,10 @@ export function initialTokenDeleted(tx: Transaction, secret: string): void {
   if (tx.tables.initialTokens.records.has(SecretHash)) putInitialTokens(tx, [{ SecretHash, IsDeleted: true }]);
 }
 
-/** Notes that a server is configured with this secret. The leader that later deletes its token may not be. */
+/**
+ * Notes that a server is configured with this secret. The store must know that, because the leader under which the
+ * token is later deleted may lack the setting.
+ */
 export const noteInitialTokenCommand: CommandDescriptor<{ type: "acl.note-initial-token"; hash: string }, true> = {
   type: "acl.note-initial-token",
   formatVersion: initialTokens.formatVersion,

@@ -1,5 +1,5 @@
-// The commands that write invitations. A use is spent in the same entry that creates its tokens, so no failure can
-// separate the two.
+// The commands that write invitations. An invitation is a secret with which a limited number of machines may join, and
+// get their tokens. A use is spent in the same entry that creates its tokens, so no failure can separate the two.
 
 import type { StoredToken } from "../../types/acl.ts";
 import type { Invitation } from "../../types/invitation.ts";

@@ -1,4 +1,5 @@
-// Records lock delays and counts them down. See "Lock delays" in ../DESIGN.md.
+// Records lock delays and counts them down. After a session has ended, its keys cannot be locked for a while, because
+// the former holder may still be at work. See "Lock delays" in ../DESIGN.md.
 
 import { nsPerMs } from "../../util/duration.ts";
 import { integer, list, record, text } from "../../util/shape-check.ts";

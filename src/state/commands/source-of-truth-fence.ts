@@ -1,5 +1,6 @@
-// The commands of the `migration` table, and the write freeze that its record puts on the store. Every server obeys
-// them, whichever features it has.
+// The commands of the `migration` table, and the write freeze that its record puts on the store. While Consul is the
+// source of truth in a migration, the store is a copy of Consul's data, and takes no other writes to the copied tables.
+// Every server obeys these commands, whichever features it has.
 
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { Migration } from "../../types/migration.ts";
@@ -100,7 +101,7 @@ interface MigrationCopy {
   type: "migration.copy";
   epoch: number;
   rows: CopiedRow[];
-  /** See `MigrationSet`. */
+  /** The store's index jumps to this value if it is lower. */
   minIndex: number;
 }
 

@@ -1,4 +1,6 @@
-// Writes the table of tokens' purposes.
+// Writes the table of tokens' purposes. A purpose says what one of Proconsul's own tokens was made for: an agent, its
+// DNS, replication, or a lock-out. A lock-out of a compromised server marks the older replication tokens as
+// compromised, because that server knew them.
 
 import type { StoredToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";

@@ -1,4 +1,5 @@
-// The commands for URLs that the servers check. Their results and their removal are ordinary writes to the catalog.
+// The commands for URLs that the servers check. Such a URL is an instance on one node without an agent, `URL_NODE`, and
+// the leader runs its checks. Their results and their removal are ordinary writes to the catalog.
 
 import type { HealthCheck, NodeService, Unindexed } from "../../types/records.ts";
 import { URL_NODE } from "../../types/url-node.ts";
@@ -27,7 +28,7 @@ export function fits(specs: readonly Pick<UrlSpec, "intervalMs">[], share = 1): 
 export interface UrlRegistration {
   service: Unindexed<NodeService>;
   checks: { check: Unindexed<HealthCheck>; spec: UrlSpec }[];
-  /** See `UrlCheck.Via`. */
+  /** The client agent at which it was registered. It is "" for a server. */
   via: string;
   /** It replaces the instance with this ID, whichever agent that came from. */
   takesOver: boolean;

@@ -70,7 +70,7 @@ export class KVReads extends BaseReads {
     return entries instanceof StoredMap ? entries.within(rowsMax, read) : read();
   }
 
-  /** Runs a read that scans only these keys: see `NarrowedMap`. */
+  /** Runs a read whose scans skip the keys outside these ranges, so that the skipped rows are not read and billed. */
   kvNarrowed<T>(spans: readonly KeySpan[], read: () => T): T {
     return this.#kv.narrowed(spans, read);
   }
@@ -105,7 +105,7 @@ export class KVReads extends BaseReads {
     if (args.index > 0) changes?.sort(byIndex);
     return this.kvSinceWith(args, changes);
   }
-  /** See `changesAfter`. */
+  /** The changes to a key or prefix after an index, unsorted. Null if they are not known, or more than `far`. */
   kvChangesAfter(args: SinceArgs, far?: number): KVChange[] | null {
     return changesAfter(this.tables, args, this.newExpiry(), far);
   }

@@ -24,9 +24,13 @@ export interface StoreRead<T> {
   expiry?: { readonly untilMs: number; readonly hasPassed: boolean } | undefined;
 }
 
-/** For each sort of blocking query, the index that ends it. They rise in this order, up to the one that is reported. */
+/**
+ * Consul's index often follows a whole table, so it also rises with changes that a query did not read. Which of those
+ * end a blocking query depends on its sort. For each sort, this has the index that is compared with the client's. They
+ * rise in this order, up to the one that is reported.
+ */
 export interface WaitIndexes {
-  /** For a query that wants only changes to what it read. */
+  /** For a query that wants only changes to what it read (`?quiet`). */
   readonly quiet: number;
   /** For a query that is already waiting. */
   readonly held: number;

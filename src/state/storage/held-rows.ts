@@ -1,5 +1,6 @@
-// Counts the memory that the tables of a stored state take once they are loaded. A runtime with little memory cannot
-// measure its heap. The counts are part of the store's mark, so they cost no row and need no table.
+// Estimates the "held" memory of a store on storage: what its tables take once they are loaded. A Durable Object has
+// little memory and cannot measure its heap, so these counts decide when it refuses writes. They are part of the
+// store's mark, the metadata that is saved with every write, so they cost no row and need no table.
 import { HELD_WARNING } from "../../types/held-memory.ts";
 import { heapBytes } from "../../util/memory-budget.ts";
 import { TABLES } from "../schema.ts";
@@ -9,7 +10,7 @@ import type { StateStorage } from "./stored-tables.ts";
 const INDEX_BYTES = 100;
 /** A session also has its timers. */
 const SESSION_BYTES = 650;
-/** Sessions and the server's own node may go this far beyond the limit. */
+/** Sessions and the server's own node may fill the memory up to this multiple of the limit. */
 export const RESERVE = 1.1;
 
 /** The counts, as the mark holds them. */
@@ -78,7 +79,7 @@ export class HeldRows {
     return memory !== undefined && this.bytes > memory.heldBytes * RESERVE;
   }
 
-  /** True once what is left belongs to the catalog and to sessions. */
+  /** True once so much of the limit is used that the rest is kept for the catalog and for sessions. */
   get isFillingUp(): boolean {
     const { memory } = this.#storage;
     return memory !== undefined && this.bytes > memory.heldBytes * HELD_WARNING;

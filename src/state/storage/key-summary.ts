@@ -1,6 +1,6 @@
-// What a store on table storage knows about its keys without reading them: how many there are, which changed last, and
-// the indexes of the busiest prefixes. It is saved in the store's mark, which every write stores anyway. All that it
-// says is exact. What it does not know is read from the rows.
+// What a store on table storage knows about its keys without reading them, since each row that is read is billed: how
+// many there are, which changed last, and the indexes of the busiest prefixes. It is saved in the store's mark, the
+// metadata that every write stores anyway. All that it says is exact. What it does not know is read from the rows.
 
 /** A summary as it is saved. */
 export interface SavedKeySummary {

@@ -1,4 +1,5 @@
-// A view of a map whose scans pass over all but some ranges of keys, without reading what lies between.
+// A view of a map whose scans pass over all but some ranges of keys, without reading what lies between. On storage each
+// row that is read is billed, so a list for a token that may see only some keys should not read all the others.
 //
 // A scan also yields one key from outside the ranges, if there is one. So the caller's usual filter still notices that
 // something is hidden. This view only saves work: it is that filter which decides what a token sees.

@@ -7,7 +7,12 @@ import { prefixEnd } from "../row-key.ts";
 
 const KEYS_A_PAGE = 64;
 
-/** Read access to an ordered map. Ranges include `from` and exclude `to`. Null means unbounded. */
+/**
+ * Read access to an ordered map. Ranges include `from` and exclude `to`. Null means unbounded.
+ *
+ * An entry may have a weight: a number that is derived from its value, such as a key's `ModifyIndex`. The greatest
+ * weight under a prefix is then the index of its last write.
+ */
 export interface OrderedMapView<V> {
   readonly size: number;
   get(key: string): V | undefined;

@@ -1,4 +1,5 @@
-// A list of services has the tags of all instances. If their rows stay on storage, it would load every tag at once.
+// A list of services has the tags of all instances. When a datacenter's memory is full, the instances' rows stay on
+// storage (stand-ins.ts), and the list would load every tag at once. This refuses it if they would not fit.
 import { OperationalError } from "../../types/error.ts";
 import { heapBytes } from "../../util/memory-budget.ts";
 import type { StateStore } from "../store.ts";

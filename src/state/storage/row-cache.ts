@@ -1,12 +1,13 @@
 // Reads individual rows of a stored table that is not loaded yet, so that a store that has just woken can answer for
-// one node or service without loading the catalog. A row's weight is the hash of its lookup name. Rows with weight 0
-// are candidates for every name.
+// one node or service without loading the catalog. Storage can search by a number that it keeps with each row, the
+// weight. Here that is the hash of the row's lookup name, such as an instance's service. Rows with weight 0 are
+// candidates for every name.
 
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
 /** After this many rows, loading the whole table is the better choice. */
 const ROWS_MAX = 1000;
-/** So it is after this many searches of one range, each of which is billed for all of its rows. */
+/** The table is also loaded after this many searches of one range, since each is billed for all rows in the range. */
 const SEARCHES_MAX = 8;
 
 /** The cached rows of one table. Valid until the first write, which loads the whole table. */

@@ -22,7 +22,10 @@ export function configEntryTopic(kind: string, name: string): string {
   return "config-entry:" + kind + "/" + fold(name);
 }
 
-/** The entries of a kind that have a term, before or after a change. */
+/**
+ * The entries of a kind that have a term, before or after a change. A term is a string by which an entry is found,
+ * other than its name: the source of an intention, for example, or a service that it routes to.
+ */
 export function configTermTopic(kind: string, term: string): string {
   return partOf(configKindTopic(kind), term);
 }

@@ -4,7 +4,7 @@ import { flag, type Validator, integer, nullable, record, text } from "../../uti
 import { SingleRowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 
-/** Which recovery file was saved last. */
+/** Which recovery file was saved last. A datacenter from `init` needs that file, besides a backup, to be rebuilt. */
 export interface SavedMark {
   readonly savedMs: number;
   readonly fingerprint: string;

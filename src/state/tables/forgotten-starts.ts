@@ -1,4 +1,6 @@
 // The table that lists, in a single row, the starts of the writes whose idempotency keys the store may have forgotten.
+// A write's start is the time of its first attempt. An unknown key with a listed start may be a repeat, so it is
+// refused (commands/forgotten-starts.ts).
 
 import { integer, list, record } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";

@@ -1,5 +1,6 @@
-// The table that says, in a single row, up to which start the store may have forgotten idempotency keys.
-// From format 6 it no longer rises: see forgotten-starts.ts.
+// The table that says, in a single row, up to which start the store may have forgotten idempotency keys. A write's
+// start is the time of its first attempt. From format 6 the floor no longer rises: forgotten-starts.ts lists spans
+// instead.
 
 import { integer, record } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";

@@ -17,9 +17,12 @@ export type KeptResult = { ok: true; value: unknown } | { ok: false; error: { co
 
 /** The last write with one key. */
 export interface KeptWrite {
-  /** A hash of the token and the key. Unless the key is a slot, it covers the request too. */
+  /**
+   * A hash of the token and the key. It covers the request too, unless the key is a slot: one with a sequence number,
+   * which a client uses again for its next write.
+   */
   ID: string;
-  /** A hash of the request and its start. */
+  /** A hash of the request and its start, which is the time of its first attempt. */
   Request: string;
   Sequence: number;
   /** The latest start of any write with this key, or 0 if none had one. */
@@ -46,7 +49,7 @@ export interface TableShare {
 /** Rows are found by the second in which they were applied, because a tree with a key for each takes more memory. */
 const secondOf = (ms: number): string => String(Math.max(0, Math.ceil(ms / 1000))).padStart(13, "0");
 
-/** A stand-in is held as it is. */
+/** A row in memory. A stand-in, which reads its row from storage (storage/stand-ins.ts), is not packed. */
 type Held = PackedRow | { standIn: KeptWrite };
 
 function unpacked(packer: RowPacker, ID: string, held: Held): KeptWrite {

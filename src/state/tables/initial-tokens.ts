@@ -1,4 +1,5 @@
-// The table of the secrets that have been in `acl.tokens.initial_management`, so that a deletion is for good.
+// The table of the secrets that have been in `acl.tokens.initial_management`. Without it, each new leader would create
+// such a token again from its configuration after somebody has deleted it.
 
 import { flag, record, text } from "../../util/shape-check.ts";
 import { RowTable } from "../storage/row-table.ts";

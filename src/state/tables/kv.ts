@@ -20,7 +20,7 @@ import { kvPrefixTopic, kvTopic } from "../topic.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "checked, indexed, and hashed if present" }>;
 
-/** The result of a scan is worth a write once it has read this many rows. */
+/** On storage, the result of a scan of this many rows is saved in the key summary, which costs one written row. */
 const LONG_SCAN_ROWS = 128;
 
 /** Entries, their deadlines, tombstones of deleted keys, and which keys a session holds. */
@@ -199,8 +199,8 @@ export class KVTable implements Table<KVEntry> {
 
   #findIndex(prefix: string): number {
     const { entries, tombstones, summary } = this;
-    // Only a few prefixes are partly hidden from a token, so their scans are learned. Wholly hidden ones are endless,
-    // and any later index will do for their empty lists.
+    // A token may see only some keys. Few prefixes are partly hidden from it, so their indexes are scanned for and kept
+    // in the summary. Wholly hidden ones are endless, and any later index will do for their empty lists.
     if (summary !== null && entries instanceof NarrowedMap && !entries.reaches(prefix, prefixEnd(prefix)))
       return summary.latest;
     const index = this.#maxIndex(prefix);

@@ -1,4 +1,5 @@
-// The table of the latest uses of `alerts retire`, by service. See features/alerts/DESIGN.md.
+// The table of the latest uses of `alerts retire`, by service. That command says that a service is gone on purpose,
+// which closes or prevents the alert about its missing instances. See features/alerts/DESIGN.md.
 
 import { integer, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
