@@ -25,10 +25,16 @@ export interface FormatRange {
  */
 export const FORMAT_VERSIONS: FormatRange = { min: 1, max: 6 };
 
-/** A leader moves its group to this format version before it serves. A server of 0.8.0 may hold the group there. */
+/**
+ * The lowest format version at which a group serves: a leader first moves its group up to it. A server of 0.8.0 may
+ * keep the group from going higher.
+ */
 export const FLOOR_FORMAT = 5;
 
-/** The last release reads this format version, so the way back needs no lower `max_format_version`. */
+/**
+ * The lowest `max_format_version` that counts. That setting holds a group at a format version, so that it can go back
+ * to the last release. That release reads this one, so no lower value is needed.
+ */
 export const LOWEST_HOLD = 6;
 
 /** From this format version, the facts of `state/before-format-4.ts` have records of their own. */

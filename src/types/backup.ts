@@ -19,7 +19,7 @@ export interface BackupStatus {
   StoredIndex: number;
   /** The age of the oldest write that a restore would lack. 0 if there is none, and null if it is unknown. */
   LagMs: number | null;
-  /** The age of the newest proven snapshot. Null if there is none. */
+  /** The age of the newest proven snapshot: one that a replay of the archive has verified. Null if there is none. */
   ProvenAgeMs: number | null;
   /** Failures since this server became the leader. */
   Failures: number;

@@ -1,6 +1,9 @@
-// The names with which a client keeps to one cluster (docs/failover.md).
+// The names with which a client keeps to one cluster (docs/failover.md). A client with several addresses sends the ID
+// of its cluster with a request, so that an agent of another cluster refuses it instead of answering from other data.
 
-/** The query parameter that names the cluster that a request is for. If it is empty, it only asks. */
+/**
+ * The query parameter that names the cluster that a request is for. If it is empty, it only asks for the agent's ID.
+ */
 export const CLUSTER_PARAM = "proconsul-cluster";
 
 /** The header in which the reply to such a request gives the agent's cluster ID. */

@@ -1,9 +1,10 @@
-// What the stored texts of a check tell about the heartbeats of `run` or of the client's `register`.
+// `proconsul run` and the client's `register` keep an instance healthy by sending heartbeats to a TTL check. These
+// functions recognise such a check, and its state, by its stored name, notes and output.
 
 /** True for the notes of a check that gets such heartbeats. */
 export const hasHeartbeats = (notes = ""): boolean => notes.startsWith("Heartbeats from ");
 
-/** What tells a process of `run` from all others. Undefined for the notes of other checks. */
+/** The eight hexadecimal digits that tell a process of `run` from all others. Undefined for other checks' notes. */
 export const markIn = (notes = ""): string | undefined =>
   hasHeartbeats(notes) ? / ([\da-f]{8})$/.exec(notes)?.[1] : undefined;
 

@@ -1,4 +1,5 @@
-// What a datacenter with little memory must hold in it, and the words for that, which its errors and `doctor` share.
+// A datacenter in a Durable Object must hold its catalog and most other tables in a small memory, so their size is
+// limited. This has the figures, and the words for them, which its errors and `doctor` share.
 
 /** Estimates, in bytes. */
 export interface HeldMemory {

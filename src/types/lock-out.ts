@@ -1,4 +1,5 @@
-// What PUT /v1/operator/lock-out takes and returns. Not in Consul.
+// What PUT /v1/operator/lock-out takes and returns. A lock-out shuts out a compromised machine: the other agents get
+// new keys, and its tokens are deleted. Not in Consul.
 
 /** What to lock out. */
 export interface LockOutRequest {
@@ -43,6 +44,6 @@ export interface LockOutReport {
   readonly DeletedInvitations: readonly string[];
   /** The services that ran on the machine. It still has their tokens. */
   readonly Services: readonly string[];
-  /** Agents were started with a secret, which no longer admits an empty one. */
+  /** Some agents were started with a secret, which no longer lets an agent without data join. */
   readonly OutdatesSecrets?: boolean;
 }

@@ -1,6 +1,10 @@
 // The records of a migration from Consul. The protocol is in features/migration/DESIGN.md.
 
-/** Writes are held during `switching` and `returning`. */
+/**
+ * The phases, in order. In `copy` the store holds a copy of Consul's data and refuses writes. In `front` requests are
+ * passed to Consul. From `lead` on, the store answers them. `returning` leads back to `front`. Writes are held during
+ * `switching` and `returning`.
+ */
 export type MigrationPhase = "none" | "copy" | "front" | "switching" | "lead" | "returning" | "done";
 
 /** The steps that an operator can take. */

@@ -1,5 +1,5 @@
-// What the logs and `doctor` advise for a server that has bootstrapped a cluster of its own in the place of its old
-// self.
+// What the logs and `doctor` advise for a stray server: one that came back without its data, and has bootstrapped a
+// cluster of its own. Once its old cluster claims it, it is fenced: it refuses requests until an operator decides.
 import { JOIN_AS_NEW } from "./join-as-new.ts";
 
 /** One sentence, without its full stop. */

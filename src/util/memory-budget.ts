@@ -20,8 +20,8 @@ type MemoryUse =
   | "garbage";
 
 /**
- * Each use's part of the limit, and the most that it gets. Nothing is set aside. Data in transit
- * is counted once, but has several copies.
+ * Each use's part of the limit, and the most bytes that it gets. Nothing is set aside: these are only caps. Data in
+ * transit is counted once, but has several copies.
  */
 const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: number]>> = {
   /** Bodies of HTTP requests that have no reply yet. */
@@ -40,7 +40,10 @@ const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: numb
   catchUp: [1 / 8, 256 * MIB],
   /** The unconfirmed parts of a snapshot that is being sent. */
   snapshots: [1 / 128, 4 * MIB],
-  /** With the newest part of the log. The most holds the health of 50,000 instances, as answers and as replies. */
+  /**
+   * All caches, with the newest part of the log. The cap is enough for the health of 50,000 instances, both as answers
+   * and as encoded replies.
+   */
   caches: [1 / 8, 512 * MIB],
   /** Rows of the history that are in no file yet. */
   history: [1 / 8, 256 * MIB],

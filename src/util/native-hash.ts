@@ -1,5 +1,5 @@
-// Where a runtime offers its hashes to bulk-sha256.ts and crc32c.ts. It is a file of its own, so that the offer loads
-// nothing.
+// Where a runtime offers its built-in hashes to bulk-sha256.ts and crc32c.ts, which otherwise compute them in
+// JavaScript. It is a file of its own, so that making the offer does not load those two.
 
 /** A SHA-256 that is fed in parts. */
 export interface Sha256 {

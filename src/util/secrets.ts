@@ -17,7 +17,10 @@ const AMOUNT = /(?<![a-z])(?:max|min|ttl|limit|length|timeout|count|age|days|sec
 
 const inWords = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z])/g, "_");
 
-/** Here the word only describes something else. The nouns are listed, since `token-github` is a token. */
+/**
+ * Names in which a secret word only describes something else, such as `token-service`. The nouns are listed, since
+ * `token-github` is a token.
+ */
 const OTHER_THING = new RegExp(
   "(?:token|cookie|password|credential|authorization)s?[-_. ]?(?:service|svc|server|banner|consent|notice|policy|" +
     "reset|issuer|endpoint|domain|name|type|bucket|rotation)(?![a-z])|secrets?[-_. ]?(?:service|svc|name)(?![a-z])|" +

@@ -16,6 +16,7 @@ const ENDS_AS_PATH =
 const SHORT_NAME = /^(?:\/?[A-Za-z._ -]{0,19}\d?|[\w.-]{1,40}\.[a-z]{1,4})$/;
 /** Such as `token`, `TLS`, `dc1` or `MyCompanyRootCA2024`. */
 const WORD = /^(?:[a-z]{1,14}|[A-Z]{1,10}|[a-z]{0,14}(?:[A-Z][a-z]{1,13})+[A-Z]{0,4})?\d{0,4}$/;
+/** Runs of consonants, which words do not have and random text does. */
 const UNSPEAKABLE = /[b-df-hj-np-tv-xz]{6}|^[B-DF-HJ-NP-TV-XZ][b-df-hj-np-tv-xz]+$/;
 /** Such as `hunter2`. */
 const PASSWORD = /^[A-Za-z]{4,}\d+$/;

@@ -1,10 +1,10 @@
 // The rule that an agent's own delay does not count against those whom it waits for. A timer fires before the sockets
-// are read, so after a stall an answer may be waiting there. The time is therefore counted in ticks, each in its own
-// turn of the event loop, and a late tick moves the deadline by as much.
+// are read, so after a stall a plain timeout would fire although the answer is waiting there. The time is therefore
+// counted in ticks, each in its own turn of the event loop, and a late tick moves the deadline by as much.
 
-/** More than the turns that a name lookup, a TLS handshake and a request need together. */
+/** The ticks of one deadline: more than the turns that a name lookup, a TLS handshake and a request need together. */
 const TICKS = 20;
-/** The timers of a healthy agent are this late too. */
+/** A tick that is at most this late does not move the deadline. The timers of a healthy agent are this late too. */
 export const JITTER_MS = 10;
 /** The most that delays add besides the longest one, so that an agent that is always late still decides. */
 const EXCUSED_MS_MAX = 30_000;
@@ -16,10 +16,11 @@ export class StallAwareDeadline {
   /** When it passes, if there is no further delay. */
   at: number;
   readonly #tickMs: number;
-  /** How many follow the next one. */
+  /** How many ticks follow the next one. */
   #ticksLeft = TICKS - 1;
   #excusedMs = 0;
   #longestMs = 0;
+  /** Set once the agent has been given a last tick in which to read its sockets. The deadline then moves no more. */
   #hasListened = false;
 
   /** @param watchMs counts only this last part of `limitMs` in ticks. */
