@@ -115,7 +115,7 @@ export interface RaftOptions {
   id: string;
   /** A witness has no state machine, and leads only to bring another server up to date (witness.ts). */
   witness?: boolean;
-  /** The random seed. It must differ on every boot, because read contexts rely on it. */
+  /** The seed of the random election timeouts. Servers that shared one would keep campaigning at the same moment. */
   seed: number;
   /** The stored hard state, or null if none was ever written. */
   hardState: HardState | null;

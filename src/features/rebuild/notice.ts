@@ -1,4 +1,6 @@
-// Tells a client agent of a rebuilt server. Every agent loads this file.
+// After a datacenter has lost all its servers, `init -rebuild` makes a new one from a backup. That is a new cluster,
+// and client agents refuse servers of any cluster but their own. So the new server sends each of them this notice, and
+// they move over. Every agent loads this file.
 import { type AgentAction, LOCAL_WRITE } from "../../agent/actions/action.ts";
 import { decode } from "../../codec/value.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
@@ -14,8 +16,9 @@ const ASK_MS = 2000;
 const form = record<Successor>({ cluster: text, gossipAddress: text, replaces: list(text), isConfirmed: flag });
 
 /**
- * It needs no token, and gives only the server's address. The agent asks there, and so gets its proof: with
- * `tls.managed`, the handshake shows a server's certificate from the agent CA, whose key is in the recovery file.
+ * Anybody may send the notice, so it holds only the server's address, and proves nothing. The agent calls that address
+ * itself. With `tls.managed`, the handshake then shows a server's certificate from the agent CA. Only the datacenter's
+ * servers and its recovery file have that CA's key.
  * @throws OperationalError `conflict` if the cluster that was rebuilt still answers.
  */
 export const rebuildNotice: AgentAction<string, void> = {
