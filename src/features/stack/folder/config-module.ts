@@ -1,4 +1,4 @@
-// Reads a folder's config module, such as proconsul.config.ts. It is a program that gives the same records as files do,
+// Reads a folder's config module, in TypeScript or JavaScript. It is a program that gives the same records as files do,
 // as typed data.
 import { list, object, raw, string } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
