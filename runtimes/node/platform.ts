@@ -34,7 +34,7 @@ import { nativeHash } from "../../src/util/native-hash.ts";
 import { compression, gzip } from "./compression.ts";
 import { gzipStreams } from "./gzip-streams.ts";
 import { dialError, dialTimeout } from "./sockets/dial-error.ts";
-import { withGossip } from "./peers/gossip-client.ts";
+import { withGossip } from "./peers/call-client.ts";
 import { http2ProbeBy } from "./checks/http2-transport.ts";
 import { httpProbeBy } from "./checks/http-transport.ts";
 import { knock } from "./peers/knock.ts";

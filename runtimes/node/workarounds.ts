@@ -90,9 +90,9 @@ export const EXPORTS_KEYS_ONLY_AS_FINISHED: boolean = isDeno;
 // HTTP
 
 /**
- * `node:http` sends a request again if a reused connection breaks, so a write could be applied twice. peers.ts and
- * consul-transport.ts do not reuse connections for writes, and cli/fetch.ts hides that it does. Present in Deno 2.9.10.
- * Test: peers.test.ts.
+ * `node:http` sends a request again if a reused connection breaks, so a write could be applied twice.
+ * consul-transport.ts does not reuse connections for writes, and cli/fetch.ts hides that it does. Present in Deno
+ * 2.9.10. Test: workarounds.test.ts.
  */
 export const RESENDS_ON_BROKEN_CONNECTION: boolean = isDeno;
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { BrowserPlatform } from "../../runtimes/browser/platform.ts";
-import { GossipPeers } from "../../runtimes/node/peers/gossip-client.ts";
+import { CallClient } from "../../runtimes/node/peers/call-client.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import { eventually } from "../support/eventually.ts";
 import { tracked } from "./tracked-call.ts";
@@ -15,7 +15,7 @@ const browser = new BrowserPlatform({
   logLevel: "error",
   wake() {},
 });
-const TRANSPORTS = { gossip: new GossipPeers(), "a browser": browser.peers };
+const TRANSPORTS = { gossip: new CallClient(), "a browser": browser.peers };
 
 for (const [name, peers] of Object.entries(TRANSPORTS))
   test(`the transport of ${name} reports half a reply, and names the peer when the call is given up`, async () => {

@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { memoryShare } from "../../../src/util/memory-budget.ts";
 import { memoryLimit } from "../host/memory-limit.ts";
 import { BodyBudget } from "../../peer-body-budget.ts";
-import { isForeignPage } from "../../peer-call-limits.ts";
+import { isForeignPage, type PeerHandle } from "../../peer-call-limits.ts";
 import {
   answerCall,
   type CallListenerOptions,
@@ -14,7 +14,6 @@ import {
   refuseCall,
   refuseOther,
 } from "./listener.ts";
-import type { PeerHandle } from "../peers.ts";
 
 /** Options for `listenGossip`. */
 export interface GossipListenOptions extends CallListenerOptions {

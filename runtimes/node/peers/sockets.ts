@@ -12,7 +12,7 @@ import type { PeerHandle } from "../../peer-call-limits.ts";
 import { BINDING_LINE, channelBinding } from "../tls/channel-binding.ts";
 import { callBodies } from "./call-body.ts";
 import type { CallSecurity } from "./listener.ts";
-import { type Dial, dial } from "./dialler.ts";
+import type { Dial } from "./dialler.ts";
 import { heardFrom } from "./knock.ts";
 
 const LAST_REPLIES_MS = 500;
@@ -166,9 +166,6 @@ export const peerSocketOpener =
     const { timeoutMs, measured } = options;
     return startStream(await connect(address, { timeoutMs, measured, isBackground: true }), address, options);
   };
-
-/** Opens a stream without TLS. */
-export const openPeerSocket: OpenPeerStream = peerSocketOpener(dial);
 
 const startStream = (socket: Socket, address: string, options: StreamOptions): Promise<OpenStream> =>
   new Promise((resolve, reject) => {

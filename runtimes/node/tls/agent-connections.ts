@@ -15,7 +15,7 @@ import { PEER_BODY_BYTES_MAX } from "../../peer-call-limits.ts";
 import { handshakeByProxy } from "../checks/http-proxy.ts";
 import { proxyFor } from "../checks/proxy-environment.ts";
 import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from "../peers/dialler.ts";
-import { GossipPeers } from "../peers/gossip-client.ts";
+import { CallClient } from "../peers/call-client.ts";
 import { eachChunk } from "../peers/call-body.ts";
 import { connectionPool, dialledPeers } from "../peers.ts";
 import type { TlsState } from "./certificate-holder.ts";
@@ -39,9 +39,9 @@ export class OutgoingConnections {
   );
   readonly #enrolment = memoize((datacenter) => dialledPeers(this.#orPlain(true, this.#dialServer(datacenter))));
   readonly #pools = memoize(
-    (path) => new GossipPeers(this.#orPlain(this.#state.config.tls.verifyGossip, this.#dialMember(path))),
+    (path) => new CallClient(this.#orPlain(this.#state.config.tls.verifyGossip, this.#dialMember(path))),
   );
-  readonly #gateways = memoize((datacenter) => connectionPool({}, this.#dialGateway(datacenter)));
+  readonly #gateways = memoize((datacenter) => connectionPool(this.#dialGateway(datacenter)));
 
   constructor(state: TlsState, failed: (address: string, why: string) => void) {
     this.#state = state;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { Agent, createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -139,3 +139,19 @@ test(
       await assert.rejects(printed(source, variables), { stdout: "went on" });
   },
 );
+
+test("workarounds: whether node:http resends a request when a reused connection breaks", async (t) => {
+  let arrived = 0;
+  const server = createServer(({ socket }, response) => (++arrived === 2 ? socket.destroy() : response.end()));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const agent = new Agent({ keepAlive: true });
+  t.after(() => (agent.destroy(), void server.close()));
+  const to = { host: "127.0.0.1", port: (server.address() as AddressInfo).port, method: "POST", agent };
+  for (let sent = 0; sent < 2; sent++)
+    await new Promise((done) =>
+      request(to, (reply) => reply.resume().on("close", done))
+        .on("error", done)
+        .end("x"),
+    );
+  assert.equal(arrived, facts.RESENDS_ON_BROKEN_CONNECTION ? 3 : 2);
+});

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { test } from "node:test";
 import type { PeerListener } from "../../../../runtimes/node/peers/listener.ts";
-import { GossipPeers } from "../../../../runtimes/node/peers/gossip-client.ts";
+import { CallClient } from "../../../../runtimes/node/peers/call-client.ts";
 import { listenGossip } from "../../../../runtimes/node/peers/gossip-listener.ts";
 import type { PeerHandle } from "../../../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
@@ -44,7 +44,7 @@ test("gossip calls: calls and replies of any size arrive, with the sender's addr
       return answer;
     },
     async (address) => {
-      const peers = new GossipPeers();
+      const peers = new CallClient();
       for (const size of [0, 1, 1000, 2_000_000]) {
         let sent = 0;
         const answer = await peers.call(address, PATH, new Uint8Array(size).fill(7), TIMEOUT_MS, () => (sent += 1));
@@ -61,13 +61,13 @@ test("a gossip port serves only its own pool's path", async () => {
   await withListener(
     async () => new Uint8Array(0),
     async (address) => {
-      const peers = new GossipPeers();
-      for (const path of ["/gossip/1/wan", "/raft/1/message", "/rpc/1/call"]) {
-        await assert.rejects(
-          peers.call(address, path, Uint8Array.of(1), TIMEOUT_MS),
-          failsWith("unsupported", ({ message }) => message.includes("check the port")),
-        );
-      }
+      const peers = new CallClient();
+      await assert.rejects(
+        peers.call(address, "/gossip/1/wan", Uint8Array.of(1), TIMEOUT_MS),
+        failsWith("unsupported", ({ message }) => message.includes("check the port")),
+      );
+      for (const path of ["/raft/1/message", "/rpc/1/call"])
+        await assert.rejects(peers.call(address, path, Uint8Array.of(1), TIMEOUT_MS), /it answered 404/);
       const { status } = await fetch(`http://${address}${PATH}`);
       assert.equal(status, 405);
     },
@@ -82,7 +82,7 @@ test("a gossip call's error suggests a Consul agent if the peer disconnects at t
   await new Promise<void>((resolve) => foreign.listen(0, "127.0.0.1", resolve));
   const { port } = foreign.address() as AddressInfo;
   await assert.rejects(
-    new GossipPeers().call(`127.0.0.1:${port}`, PATH, Uint8Array.of(1), TIMEOUT_MS),
+    new CallClient().call(`127.0.0.1:${port}`, PATH, Uint8Array.of(1), TIMEOUT_MS),
     failsWith("outcome-unknown", ({ message }) =>
       /HashiCorp's Consul, .* use the address of a Proconsul agent/.test(message),
     ),
@@ -109,7 +109,7 @@ test("gossip calls: a call to a closed port or an invalid address fails", async 
       taken = address;
     },
   );
-  const peers = new GossipPeers();
+  const peers = new CallClient();
   await assert.rejects(
     peers.call(taken, PATH, Uint8Array.of(1), TIMEOUT_MS),
     failsWith("unreachable", ({ isRefused, message }) => isRefused && message.endsWith("connection refused")),
@@ -123,7 +123,7 @@ test("gossip calls: an unanswered call times out", async () => {
   await withListener(
     () => new Promise((resolve) => answers.push(() => resolve(new Uint8Array(0)))),
     async (address) => {
-      const peers = new GossipPeers();
+      const peers = new CallClient();
       await assert.rejects(peers.call(address, PATH, Uint8Array.of(1), 100), failsWith("timeout"));
       assert.equal(peers.idle, 0);
       for (const answer of answers) answer();
@@ -162,7 +162,7 @@ test("a gossip call succeeds even if the idle connection was closed", async () =
       });
     },
     async (address) => {
-      const peers = new GossipPeers();
+      const peers = new CallClient();
       for (let at = 0; at < 4; at += 1)
         assert.equal((await peers.call(address, PATH, Uint8Array.of(1), TIMEOUT_MS)).length, 1);
       assert.equal(connections, 4);
@@ -185,7 +185,7 @@ test("a gossip call fails on a malformed reply", async () => {
     await withServer(
       (socket) => socket.once("data", () => socket.end(bytes)),
       async (address) => {
-        const call = new GossipPeers().call(address, PATH, Uint8Array.of(1), TIMEOUT_MS);
+        const call = new CallClient().call(address, PATH, Uint8Array.of(1), TIMEOUT_MS);
         await assert.rejects(call, failsWith(code), what);
       },
     );
@@ -197,7 +197,7 @@ test("gossip calls: the number of idle connections is limited", async () => {
   const listeners: PeerListener[] = [];
   for (let at = 0; at < 40; at += 1)
     listeners.push(await listenGossip(handle, { address: "127.0.0.1", port: 0, path: PATH }));
-  const peers = new GossipPeers();
+  const peers = new CallClient();
   for (const { port } of listeners) await peers.call(`127.0.0.1:${port}`, PATH, Uint8Array.of(1), TIMEOUT_MS);
   assert.equal(peers.idle, 32);
   for (const listener of listeners) await listener.close();

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { dial } from "../../../../runtimes/node/peers/dialler.ts";
 import { listenGateway } from "../../../../runtimes/node/peers/gateway-listener.ts";
-import { withGossip } from "../../../../runtimes/node/peers/gossip-client.ts";
+import { withGossip } from "../../../../runtimes/node/peers/call-client.ts";
 import { listenGossip } from "../../../../runtimes/node/peers/gossip-listener.ts";
 import { dialledPeers, listenPeers } from "../../../../runtimes/node/peers.ts";
 import type { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";
