@@ -7,7 +7,7 @@
 //   reason for a failure is synced at once, unlike in Consul.
 // - A service that stays critical for `deregister_critical_service_after` is removed at the next 30-second sweep.
 // An agent that sleeps pays for each wake-up and each write. It runs its checks in rounds (round-clock.ts), and stores
-// their state when that changes (kept-check.ts).
+// their state when that changes (kept-check.ts). So does a checker, which runs checks for such an agent elsewhere.
 import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
@@ -152,6 +152,11 @@ export class CheckScheduler {
   /** Number of inputs dropped as late or invalid. */
   get dropped(): number {
     return this.#dropped;
+  }
+
+  /** When the checks with this interval last had their round. Null if the agent never sleeps. */
+  previousRound(now: number, intervalMs: number): number | null {
+    return this.#rounds?.previous(now, intervalMs) ?? null;
   }
 
   step(now: number, input: CheckInput): CheckEffect[] {

@@ -1,20 +1,16 @@
-// A Durable Object that runs about 200 of a datacenter's checks from one region. Its alarm starts each round
-// (src/check/checker-rounds.ts). Changed results are sent to the datacenter object until it acknowledges them. The
-// checker can sleep between rounds, because its tasks and their state are stored in SQLite.
+// A Durable Object that runs about 200 of a datacenter's checks from one region, so that the datacenter can sleep. Its
+// alarm starts each round of the scheduler (src/check/scheduler.ts). A change of status is sent to the datacenter
+// object until that confirms it. The checker sleeps between rounds too, because its tasks are stored (task-table.ts).
 import { QueuedProbes } from "../../../src/agent/local/queued-probes.ts";
 import { UnfinishedRuns } from "../../../src/agent/local/unfinished-runs.ts";
-import type { CheckerAnswer, CheckerTask } from "../../../src/check/checker-orders.ts";
-import {
-  type CheckerMemory,
-  CheckRounds,
-  type RoundsEffect,
-  type RoundsInput,
-} from "../../../src/check/checker-rounds.ts";
+import type { CheckerAnswer } from "../../../src/check/checker-orders.ts";
+import type { CheckEffect, CheckInput, CheckScheduler } from "../../../src/check/scheduler.ts";
 import { MachineHost } from "../../../src/host/machine-host.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { fnv1a64 } from "../../../src/util/fnv.ts";
 import { type CheckerPlace, checkerName, type PlacedOrder, sendReports } from "./checker-protocol.ts";
+import { checkerScheduler, TaskTable } from "./task-table.ts";
 import { startedByAlarm } from "../failed-start.ts";
 import type { AlarmInfo, ObjectState, SqlStorage } from "../object-state.ts";
 import { OutgoingCalls } from "../outgoing-calls.ts";
@@ -76,9 +72,10 @@ class Work {
   readonly #environment: Environment;
   readonly #sql: SqlStorage;
   readonly #place: CheckerPlace;
-  readonly #rounds: CheckRounds;
+  readonly #tasks: TaskTable;
+  readonly #scheduler: CheckScheduler;
   readonly #timers: Timers;
-  readonly #host: MachineHost<RoundsInput, RoundsEffect>;
+  readonly #host: MachineHost<CheckInput, CheckEffect>;
   readonly #running = new Map<string, AbortController>();
   readonly #calls: OutgoingCalls;
   readonly #probes: QueuedProbes;
@@ -93,7 +90,8 @@ class Work {
     this.#environment = environment;
     this.#sql = state.storage.sql;
     this.#place = place;
-    this.#rounds = new CheckRounds({ offsetMs: -Number(fnv1a64(utf8(checkerName(place))) % PHASE_MS), alarmAt });
+    this.#tasks = new TaskTable(this.#sql);
+    this.#scheduler = checkerScheduler({ offsetMs: -Number(fnv1a64(utf8(checkerName(place))) % PHASE_MS), alarmAt });
     const now = (): number => Date.now();
     this.#timers = new Timers({ now, wakeAt: (at) => this.#wakeAt(at) });
     const calls = (this.#calls = new OutgoingCalls(this.#sql, () => {}));
@@ -114,7 +112,7 @@ class Work {
     });
     calls.checks.onInterrupted(() => this.#unfinished.keep([...this.#running.keys()]));
     this.#host = new MachineHost({
-      machine: this.#rounds,
+      machine: this.#scheduler,
       platform: { now },
       timers: this.#timers,
       timeout: { type: "timeout" },
@@ -129,37 +127,18 @@ class Work {
   /** @param alarmAt the time for which the alarm is set. All earlier rounds have started. */
   static start(state: ObjectState, environment: Environment, place: CheckerPlace, alarmAt: number | null): Work {
     const work = new Work(state, environment, place, alarmAt);
-    const rows = state.storage.sql.exec("SELECT id, revision, spec, kept FROM task").raw();
-    const tasks = new Map(Array.from(rows, (row) => [row[0] as string, row]));
-    const late = new Set(work.#unfinished.ids);
-    for (const id of new Set([...late, ...tasks.keys()])) {
-      const [, revision, spec, kept] = tasks.get(id) ?? [];
-      if (spec === undefined) {
-        work.#unfinished.ended(id);
-        continue;
-      }
-      const task = { id, revision, spec: JSON.parse(spec as string) as unknown } as CheckerTask;
-      const result = kept === null ? null : (JSON.parse(kept as string) as CheckerMemory);
-      work.#host.dispatch({ type: "set", task, kept: result, isDue: late.has(id) });
-    }
+    const unfinished = [...work.#unfinished.ids];
+    for (const id of unfinished) if (work.#tasks.revisionOf(id) === null) work.#unfinished.ended(id);
+    work.#dispatch(work.#tasks.restore(unfinished));
     return work;
   }
 
   /** Applies an order. The tasks in the reply have been persisted. */
   async take({ set, remove }: Omit<PlacedOrder, "place">): Promise<CheckerAnswer> {
-    for (const { id, revision } of remove) {
-      const has = this.#rounds.revisionOf(id);
-      if (has !== null && has <= revision) this.#remove(id);
-    }
-    for (const task of set) {
-      const { id, revision, spec } = task;
-      if ((this.#rounds.revisionOf(id) ?? 0) >= revision) continue;
-      const row = [id, revision, JSON.stringify(spec)];
-      this.#sql.exec("INSERT OR REPLACE INTO task (id, revision, spec, kept, told) VALUES (?, ?, ?, NULL, 1)", ...row);
-      this.#host.dispatch({ type: "set", task });
-    }
+    for (const { id, revision } of remove) this.#dispatch(this.#tasks.remove(id, revision));
+    for (const task of set) this.#dispatch(this.#tasks.set(task));
     if (!this.#isRinging) await this.#setAlarm(null);
-    return { tasks: [...this.#rounds.ages(Date.now())] };
+    return { tasks: this.#tasks.ages(Date.now(), this.#scheduler) };
   }
 
   /** Runs the checks that are due and reports changes. */
@@ -188,7 +167,7 @@ class Work {
 
   /** Sets the alarm for the next round, or for `at` if that is earlier. Clears it if there is no work. */
   async #setAlarm(at: number | null): Promise<void> {
-    const { deadline } = this.#rounds;
+    const { deadline } = this.#scheduler;
     const due = at === null || (deadline !== null && deadline < at) ? deadline : at;
     const { storage } = this.#state;
     if (due === null) {
@@ -196,7 +175,8 @@ class Work {
       return;
     }
     const set = await storage.getAlarm();
-    if (set !== null && set <= due) return;
+    // Setting an alarm is billed as a written row, and one whose time has come cannot ring any sooner.
+    if (set !== null && set <= Math.max(due, Date.now())) return;
     await storage.setAlarm(Math.max(Math.ceil(due), Date.now() + 1));
   }
 
@@ -206,40 +186,33 @@ class Work {
       this.#timer = setTimeout(() => this.#timers.wake(), Math.max(0, at - Date.now()));
   }
 
-  #run({ id, run, spec, isSlow }: RoundsEffect & { type: "run" }): void {
+  #dispatch(inputs: readonly CheckInput[]): void {
+    for (const input of inputs) this.#host.dispatch(input);
+  }
+
+  #run({ id, run, spec, isSlow }: CheckEffect & { type: "run" }): void {
     const controller = new AbortController();
     this.#running.set(id, controller);
-    void this.#probes.run(id, spec, isSlow, controller.signal).then((outcome) => {
+    void this.#probes.run(id, spec, isSlow === true, controller.signal).then((outcome) => {
       if (outcome === null || controller.signal.aborted) return;
       this.#running.delete(id);
+      this.#tasks.ran(id, Date.now(), outcome.output);
       this.#host.dispatch({ type: "result", id, run, ...outcome });
       this.#unfinished.ended(id);
     });
   }
 
-  #perform(effect: RoundsEffect): void {
-    const { id } = effect;
-    switch (effect.type) {
-      case "run":
-        this.#run(effect);
-        break;
-      case "cancel":
-        this.#running.get(id)?.abort();
-        this.#running.delete(id);
-        this.#unfinished.ended(id);
-        break;
-      default: {
-        const kept = JSON.stringify(effect.kept);
-        const told = effect.isNews ? ", told = 0" : "";
-        this.#sql.exec(`UPDATE task SET kept = ?${told} WHERE id = ?`, kept, id);
-        if (effect.isNews) void this.#report();
-      }
-    }
+  /** A `status` effect needs nothing here, because the `keep` that follows it has the status too. */
+  #perform(effect: CheckEffect): void {
+    if (effect.type === "run") this.#run(effect);
+    else if (effect.type === "cancel") this.#cancel(effect.id);
+    else if (effect.type === "keep" && this.#tasks.keep(effect.id, effect.kept)) void this.#report();
   }
 
-  #remove(id: string): void {
-    this.#host.dispatch({ type: "remove", id });
-    this.#sql.exec("DELETE FROM task WHERE id = ?", id);
+  #cancel(id: string): void {
+    this.#running.get(id)?.abort();
+    this.#running.delete(id);
+    this.#unfinished.ended(id);
   }
 
   /** Sends unreported results until none are left. Returns false if sending failed. */
@@ -252,20 +225,13 @@ class Work {
     for (;;) {
       // Batch the results that arrive in one turn of the event loop.
       await Promise.resolve();
-      const rows = [...this.#sql.exec("SELECT id, revision, kept FROM task WHERE told = 0").raw()];
-      if (rows.length === 0) return true;
-      const reports = rows.map(([id, revision, kept]) => {
-        const { status, output } = JSON.parse(kept as string) as CheckerMemory;
-        return { id: id as string, revision: revision as number, status, output };
-      });
+      const reports = this.#tasks.unreported();
+      if (reports.length === 0) return true;
       try {
         const { gone } = await sendReports(this.#environment.DATACENTER, this.#place, reports);
-        for (const { id, revision, status } of reports) {
-          if (this.#rounds.revisionOf(id) !== revision) continue;
-          if (gone.includes(id)) this.#remove(id);
-          // The status may have changed again during the call.
-          else if (this.#rounds.resultOf(id)?.status === status)
-            this.#sql.exec("UPDATE task SET told = 1 WHERE id = ?", id);
+        for (const report of reports) {
+          if (gone.includes(report.id)) this.#dispatch(this.#tasks.remove(report.id, report.revision));
+          else this.#tasks.reported(report);
         }
       } catch (error) {
         console.log(`${checkerName(this.#place)}: failed to send reports, will retry`, error);
