@@ -26,7 +26,7 @@ export interface GroupFormatOptions extends Pick<ServerOptions, "log"> {
   /** After a restart the server may have another version. */
   readonly bootId: string;
   /** As `WitnessEnlistment.formatVersion`. */
-  witnessFormat(address: string): Promise<number | null>;
+  witnessFormatVersion(address: string): Promise<number | null>;
 }
 
 /** Raises the format version while this server leads. */
@@ -114,11 +114,11 @@ export class GroupFormat {
   }
 
   #askWitness(): void {
-    const { server, timers, witnessFormat } = this.#options;
+    const { server, timers, witnessFormatVersion } = this.#options;
     const witness = server.group.servers.find((each) => each.witness === true);
     if (witness === undefined || timers.now < this.#witness.askedMs + ASK_WITNESS_MS) return;
     this.#witness.askedMs = timers.now;
-    void witnessFormat(witness.address).then((formatVersion) => (this.#witness.formatVersion = formatVersion));
+    void witnessFormatVersion(witness.address).then((formatVersion) => (this.#witness.formatVersion = formatVersion));
   }
 
   #warnIfTooLate(): void {

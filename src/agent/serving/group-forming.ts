@@ -60,8 +60,8 @@ export class GroupForming implements ServerPart {
     client.misdirected = (peer) => void strays.check(peer);
     this.#bootstrapState = new BootstrapState(platform.raftFiles ?? platform.blobs);
     this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });
-    const witnessFormat = (address: string): Promise<number | null> => this.witness.formatVersion(address);
-    this.groupFormat = new GroupFormat({ ...options, cluster, bootId: newId(), witnessFormat });
+    const witnessFormatVersion = (address: string): Promise<number | null> => this.witness.formatVersion(address);
+    this.groupFormat = new GroupFormat({ ...options, cluster, bootId: newId(), witnessFormatVersion });
     this.directory = new BootstrapDirectory({
       ...options,
       cluster,

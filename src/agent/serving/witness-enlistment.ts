@@ -19,7 +19,7 @@ export interface WitnessKeeperOptions {
   readonly client: PeerClient;
   readonly config: { readonly datacenter: string };
   readonly timers: Timers;
-  log(formatVersion: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
+  log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
 }
 
 const CHECK_INTERVAL_MS = 2000;

@@ -22,7 +22,7 @@ function leaderOf(...ids: string[]) {
   };
   const witness = { formatVersion: null, asked: 0 };
   const timers = { now: 0 };
-  const witnessFormat = async () => (witness.asked++, witness.formatVersion);
+  const witnessFormatVersion = async () => (witness.asked++, witness.formatVersion);
   const options = {
     config: { maxFormatVersion: 0 },
     lan: { serverMembers: [] },
@@ -30,7 +30,7 @@ function leaderOf(...ids: string[]) {
     server,
     cluster,
     bootId: "a1",
-    witnessFormat,
+    witnessFormatVersion,
     log() {},
   };
   const format = new GroupFormat(options as never);
