@@ -10,11 +10,11 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/wire/peer-calls.ts";
+import { NewServers } from "../../server/group/new-servers.ts";
 import type { PoolMember } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";
 import { OperationalError } from "../../types/error.ts";
-import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { BUILD, CLUSTER_ID_FORMAT, FORMAT_VERSIONS } from "../../version.ts";
 import { emptiedVoters } from "./emptied-voters.ts";
 import { agreedPeers, agreedId, counted, nextPromise, type Prospect, whyWaiting } from "./bootstrap-rule.ts";
@@ -33,8 +33,6 @@ const FORMING_MS = 250;
 const FORMED_MS = 5000;
 /** How often an empty server checks whether it has a new reason to wait. An ordinary start is over sooner. */
 const WAITING_MS = 5000;
-
-const LEFT_OUT = `a server was not added, because a recovery left its node ID out. Remove node_id from its settings and flags, ${JOIN_AS_NEW}`;
 
 /** Dependencies of `BootstrapDirectory`. */
 export interface BootstrapDirectoryOptions {
@@ -56,7 +54,7 @@ export interface BootstrapDirectoryOptions {
   readonly isDev?: boolean;
   /** The other servers of the pool. */
   peers(): readonly Peer[];
-  log(groupFormat: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
+  log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
 }
 
 /** Limit on tracked servers, far above any real group size. */
@@ -67,7 +65,8 @@ export class BootstrapDirectory {
   /** A feature clears it while this server must not help to form a group. */
   mayPromise = true;
   readonly #options: BootstrapDirectoryOptions;
-  readonly #known = new Map<string, { hello: Hello }>();
+  readonly #known = new Map<string, Hello>();
+  readonly #newServers: NewServers;
   /** Ids of the servers for which a refusal has already been logged. */
   readonly #refusals = new Set<string>();
   #timer: Timer | null = null;
@@ -85,7 +84,13 @@ export class BootstrapDirectory {
   #saidOutdated = false;
 
   constructor(options: BootstrapDirectoryOptions) {
+    const { cluster, groupFormat } = options;
     this.#options = options;
+    this.#newServers = new NewServers({
+      ...options,
+      clusterId: () => cluster.value,
+      formatVersion: () => groupFormat.needed,
+    });
   }
 
   serve(dispatcher: PeerDispatcher): void {
@@ -110,7 +115,7 @@ export class BootstrapDirectory {
 
   /** Returns the address that a server last reported, or null if there is none. */
   addressOf(id: string): string | null {
-    return this.#known.get(id)?.hello.address ?? null;
+    return this.#known.get(id)?.address ?? null;
   }
 
   /** Called on becoming leader. A lone server does not poll, so it must check here whether its address changed. */
@@ -191,7 +196,7 @@ export class BootstrapDirectory {
   }
 
   get #hellos(): Hello[] {
-    return [...this.#known.values()].map(({ hello }) => hello);
+    return [...this.#known.values()];
   }
 
   #prospect(): Prospect {
@@ -274,7 +279,7 @@ export class BootstrapDirectory {
     }
     if (!this.#known.has(member.id) && this.#known.size >= KNOWN_MAX)
       throw new OperationalError("refused", `there are ${KNOWN_MAX} servers already`);
-    this.#known.set(member.id, { hello });
+    this.#known.set(member.id, hello);
     this.#sayIfLost(hello);
     this.#sayIfOutdated(hello);
     return true;
@@ -334,7 +339,7 @@ export class BootstrapDirectory {
     const { self, bootstrapState } = this.#options;
     const { id: own } = self();
     // If no other initial server had held an election when this disk met it, there was no vote or entry to forget.
-    const wasEarly = (id: string): boolean => bootstrapState.has(id) || this.#known.get(id)?.hello.state === "begun";
+    const wasEarly = (id: string): boolean => bootstrapState.has(id) || this.#known.get(id)?.state === "begun";
     // A sole voter cannot have missed its own bootstrap.
     if (first.servers.length < 2) return false;
     return isVoter(first, own) && first.servers.every(({ id, voter }) => voter && (id === own || wasEarly(id)));
@@ -380,53 +385,18 @@ export class BootstrapDirectory {
     server.bootstrap(cluster.firstConfiguration(first, proposal, first.cluster !== undefined));
   }
 
-  /**
-   * On the leader, adds new servers as non-voters for autopilot to promote (server/group/autopilot.ts). Also updates
-   * changed addresses, including the leader's own, since followers forward requests to it.
-   */
+  /** Hands the hellos to the parts that change a running group: its format version, and its list of servers. */
   async #change(answers: ReadonlyMap<string, Hello>): Promise<void> {
-    const { server, self, address, groupFormat, cluster, log } = this.#options;
+    const { groupFormat, log } = this.#options;
     if (this.#changing) return;
     this.#changing = true;
     try {
       await groupFormat.heard(answers);
-      if (!server.leading) return;
-      const { raft, group } = server;
-      const configured = new Map(raft.configuration.servers.map((each) => [each.id, each]));
-      const own = configured.get(self().id);
-      if (own !== undefined && own.address !== address) await group.change({ kind: "add", id: own.id, address });
-      for (const { hello } of this.#known.values()) {
-        const { id } = hello.member;
-        const known = configured.get(id);
-        if (group.recovery.isDropped(id) && hello.state === "empty") this.#turnAway(hello, LEFT_OUT);
-        if (group.recovery.isDropped(id) || group.recovery.isUnchecked(id)) continue;
-        const { max, unheld = max } = hello.levels;
-        if (known === undefined && unheld < groupFormat.needed) this.#turnAway(hello);
-        // One that was removed while it was away has an older log of this cluster.
-        else if (
-          known === undefined &&
-          (hello.state === "empty" || (hello.cluster !== "" && hello.cluster === cluster.value))
-        ) {
-          log("info", "adding server to the group", { id, address: hello.address });
-          await group.change({ kind: "add", id, address: hello.address });
-        } else if (known !== undefined && known.address !== hello.address) {
-          await group.change({ kind: "add", id, address: hello.address });
-        }
-      }
+      await this.#newServers.admit(this.#known.values());
     } catch (error) {
       log("warn", "failed to change the group", { error });
     } finally {
       this.#changing = false;
     }
-  }
-
-  #turnAway(
-    { member: { id, name }, address }: Hello,
-    why: string = "a server's version is too old for this datacenter, so it was not added: upgrade it",
-  ): void {
-    if (this.#refusals.has(id)) return;
-    this.#refusals.add(id);
-    const { groupFormat, log } = this.#options;
-    log("warn", why, { name, address, level: groupFormat.needed });
   }
 }
