@@ -1,8 +1,10 @@
-// Decides which empty servers bootstrap a group, and says why a server still waits. src/agent/DESIGN.md has the
-// argument.
+// The rule by which empty servers agree on who forms their cluster, and the words for why one still waits.
 //
-// A server that sees enough empty servers promises to start no group without them. A promise only grows, and a group
-// bootstraps when all its servers have made the same one. So no server is ever counted for two groups.
+// Counting alone is not safe. Take five servers that each expect three. If a, b and c see each other, and c, d and e
+// do, two clusters could form, which both count c. So a server that sees enough empty servers first promises to start
+// no cluster without them. It may add servers to its promise, but takes none out. A cluster starts only when all its
+// servers have made the same promise. Here c has promised all five, so neither three can start without the other two.
+// src/agent/DESIGN.md has the proof.
 
 /** A server in a bootstrap promise. */
 export interface BootstrapPeer {
@@ -43,14 +45,20 @@ const has = (servers: readonly BootstrapPeer[], id: string): boolean => servers.
 const list = (names: readonly string[]): string => names.toSorted().join(", ");
 const namesOf = (servers: readonly BootstrapPeer[]): string => list(servers.map(({ name }) => name));
 
-/** The largest set that is as large as each of its servers expects. Empty if none of them expects anything. */
+/**
+ * The largest set that is as large as each of its servers expects. Empty if none of them expects anything. Of servers
+ * that expect 3, 3, 3 and 5, that is the first three. Of 3, 3 and 5, it is none.
+ */
 function enough(candidates: readonly BootstrapCandidate[]): readonly BootstrapCandidate[] {
   const content = candidates.filter(({ expect }) => expect <= candidates.length);
   if (content.length < candidates.length) return enough(content);
   return content.some(({ expect }) => expect > 1) ? content : [];
 }
 
-/** Leaves out the `-dev` servers unless they are needed or promised, since a promise waits for one that vanishes. */
+/**
+ * The candidates that count. A `-dev` server may vanish at any moment, and a promise that named it would wait for its
+ * return. So it counts only if the others are too few without it, or if a promise names it already.
+ */
 export function counted(
   candidates: readonly BootstrapCandidate[],
   promisedPeers: readonly BootstrapPeer[],
@@ -62,7 +70,7 @@ export function counted(
   return candidates.filter((each) => each.isDev !== true || areNeeded || isPromised(each));
 }
 
-/** The smallest proposal. */
+/** The ID of the new cluster. Each server proposes a random one with its promise, and all take the smallest. */
 export const agreedId = (peers: readonly BootstrapCandidate[]): string =>
   peers.map(({ proposal }) => proposal).sort()[0] ?? "";
 

@@ -1,8 +1,11 @@
-// Records which other servers had an empty log while this server's log was empty too. The record is written next to the
-// log before it is reported to other servers, and deleted once the log has entries. A server that restarts during
-// bootstrap can therefore tell that it lost no data. A server that lost its disk has no such record.
+// The two files that a server keeps beside its log while its cluster forms. The getters show a change only once it is
+// durable, so no hello can tell of something that a crash would undo.
 //
-// A second file holds this server's promise (bootstrap-rule.ts), and later the group's first configuration.
+// `founders` lists the servers that this one saw empty while it was empty too. Suppose that it restarts, still empty,
+// and finds that they have formed a group with it as a voter. The file shows that it only missed the bootstrap. A
+// server that has lost its disk has no such file, and must not take part (first-configuration.ts).
+//
+// `founding` holds this server's promise (bootstrap-rule.ts), and later the group's first configuration.
 import type { Blobs } from "../../platform.ts";
 import { isConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
@@ -43,8 +46,9 @@ export class BootstrapState {
     this.#files = files;
   }
 
-  has(id: string): boolean {
-    return this.#ids.has(id);
+  /** The ids of the servers that were seen empty while this one was empty too. */
+  get seenEmpty(): ReadonlySet<string> {
+    return this.#ids;
   }
 
   /** The servers without which this one bootstraps no group, itself included. Empty until it has seen enough. */
@@ -73,7 +77,6 @@ export class BootstrapState {
     return this.#save({ first, proposal });
   }
 
-  /** The getters show a change only once it is durable. */
   async #save(change: Partial<Stored>): Promise<void> {
     const next = { ...this.#stored, ...change };
     await this.#files.write(PROMISE_FILE, utf8(JSON.stringify(next)));
@@ -95,7 +98,7 @@ export class BootstrapState {
     this.#ids = all;
   }
 
-  /** Deletes the record once the log has entries. From then on, an empty log means data loss. */
+  /** Call it once the log is durable. An empty log then means lost data, and no longer a missed bootstrap. */
   async forget(): Promise<void> {
     if (this.#ids.size > 0) await this.#files.delete(SEEN_EMPTY_FILE);
     this.#ids = new Set();

@@ -1,4 +1,5 @@
-// Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its format version and its witness.
+// Builds and connects the parts by which a server gets into a Raft group and stays in the right one: forming, the
+// cluster ID, stray servers, the format version and the witness. src/agent/DESIGN.md describes each.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient } from "../../rpc/wire/peer-calls.ts";
@@ -15,7 +16,7 @@ import { serverAddress, splitHostPort } from "../pool/member-address.ts";
 import { catalogMember } from "../pool/member-tags.ts";
 import { ServerSeeker } from "../pool/rejoin-without-server.ts";
 import { BootstrapDirectory } from "./bootstrap-polling.ts";
-import { groupOfOne, looksForGroup } from "./dev-bootstrap.ts";
+import { groupOfOne, looksForGroup, memberToWaitFor } from "./dev-bootstrap.ts";
 import { BootstrapState } from "./bootstrap-state.ts";
 import { GroupFormat } from "./group-format.ts";
 import { ServerCluster, smallestId } from "./server-cluster.ts";
@@ -23,14 +24,16 @@ import { StrayServers } from "./stray-servers.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 
 /** The dependencies of `GroupForming`. */
-export interface GroupFormingOptions extends Pick<ServerOptions, "log">, AgentBasics {
+export interface GroupFormingOptions extends Pick<ServerOptions, "log" | "failed">, AgentBasics {
   readonly client: PeerClient;
   readonly lan: LanPools;
   readonly server: Server;
+  /** A first configuration that the program gives, in place of the settings. See `CoreOptions.bootstrap`. */
+  readonly given: Configuration | undefined;
   tagsChanged(): void;
 }
 
-/** One server's part in that. */
+/** Those parts of one server. */
 export class GroupForming implements ServerPart {
   readonly cluster: ServerCluster;
   readonly directory: BootstrapDirectory;
@@ -45,7 +48,7 @@ export class GroupForming implements ServerPart {
   readonly #seeker: ServerSeeker;
 
   constructor(options: GroupFormingOptions) {
-    const { config, platform, timers, server, lan, client, log } = options;
+    const { config, platform, timers, server, lan, client, given, log } = options;
     const newId = (): string => uuid(platform.random(16));
     this.#options = options;
     const file = (this.#file = new ClusterId({
@@ -71,9 +74,12 @@ export class GroupForming implements ServerPart {
       bootstrapState: this.#bootstrapState,
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
+      permission: given === undefined && looksForGroup(config) ? "search" : "expect",
       expect: config.readReplica ? 0 : config.bootstrapExpect,
       isDev: config.dev && !config.readReplica,
       peers: () => this.peers,
+      waitsFor: () => memberToWaitFor(lan.pool.members, config.nodeId),
+      firstAlone: () => this.#first(groupOfOne(config)),
     });
     this.#seeker = new ServerSeeker({
       timers,
@@ -99,24 +105,21 @@ export class GroupForming implements ServerPart {
   }
 
   /**
-   * The first configuration of a server that starts without a log, or null if it waits for others.
-   * @param given see `CoreOptions.bootstrap`
+   * Called when the server opens an empty log. If the program or the settings already decide the first configuration,
+   * returns it, and the server has a log before any of its parts starts. With null, forming-machine.ts decides.
    */
-  firstAtStart(given: Configuration | undefined): Configuration | null {
-    const { config } = this.#options;
+  firstAtStart(): Configuration | null {
+    const { config, given } = this.#options;
     this.cluster.forget();
     if (given !== undefined) return given.servers.length === 0 ? null : this.#first(given);
     const isAlone = (config.dev && !looksForGroup(config)) || config.bootstrap || config.bootstrapExpect === 1;
     return isAlone ? this.#first(groupOfOne(config)) : null;
   }
 
-  /** Starts a cluster of this server alone, unless it has a log. */
-  bootstrapAlone(): void {
-    const { server, config } = this.#options;
-    if (!server.hasRaftState) server.bootstrap(this.#first(groupOfOne(config)));
-  }
-
-  /** Gives an ID to a first configuration on which no servers have promised. Several must all arrive at the same. */
+  /**
+   * Gives a cluster ID to a first configuration that did not come from promises. A lone server draws a random one.
+   * Several servers that are given the same configuration must all arrive at the same ID, so they take a node ID.
+   */
   #first(given: Configuration): Configuration {
     const isAlone = given.servers.length === 1;
     this.hasBootstrapped = true;
@@ -125,14 +128,10 @@ export class GroupForming implements ServerPart {
     return this.cluster.firstConfiguration(given, id, isRecorded);
   }
 
-  /** True from this server's bootstrap promise until it has a log. */
-  get hasPromised(): boolean {
-    return this.#bootstrapState.promisedPeers.length > 0;
-  }
-
   started(): void {
     const { first, proposal } = this.#bootstrapState;
-    // An initial server whose file is lost still knows the ID that was agreed.
+    // Below format version 6, only the file `cluster-id` has the ID. If that is lost, an initial server still finds
+    // the ID beside its first configuration.
     if (first !== null && this.cluster.value === "" && this.#options.server.hasRaftState) this.cluster.adopt(proposal);
     this.cluster.groupChanged();
     this.directory.start();

@@ -1,4 +1,4 @@
-// What servers tell each other when they poll (bootstrap-polling.ts).
+// What servers tell each other when they poll (forming-machine.ts).
 import { isConfiguration, NO_SERVERS } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { PoolMember } from "../../server/leader/member-to-catalog.ts";

@@ -32,7 +32,7 @@ import { Wan } from "../wan/wan.ts";
 import type { QueryFailoverCall } from "./failover-call.ts";
 import { writeFirstAutopilot } from "./initial-autopilot-settings.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
-import { devBootstrap, looksForGroup } from "./dev-bootstrap.ts";
+import { looksForGroup } from "./dev-bootstrap.ts";
 import { DevVote } from "./dev-vote.ts";
 import { FormerServers } from "./former-servers.ts";
 import { HOLD_TAG } from "./group-format.ts";
@@ -108,7 +108,7 @@ export class ServerRole implements AgentRole {
     const server = (this.server = new Server({
       ...shared,
       ...serverSettings(config),
-      bootstrap: () => this.forming.firstAtStart(bootstrap),
+      bootstrap: () => this.forming.firstAtStart(),
       slowLink,
       dispatcher,
       gate,
@@ -125,6 +125,7 @@ export class ServerRole implements AgentRole {
       ...shared,
       lan,
       server,
+      given: bootstrap,
       tagsChanged: () => this.#retag(),
     }));
     this.#reconciler = new MemberReconciler({
@@ -159,8 +160,6 @@ export class ServerRole implements AgentRole {
     const members = (): MemberView[] => lan.serverMembers;
     const configuration = (): Configuration => server.raft.configuration;
     server.add((this.#devVote = new DevVote({ config, configuration, members, tagsChanged: () => this.#retag() })));
-    if (looksForGroup(config))
-      server.add(devBootstrap({ ...shared, server, forming, members: () => lan.pool.members }));
   }
 
   /** The leader, to which this server forwards writes. */

@@ -55,8 +55,8 @@ export async function attachServer(agent: Agent): Promise<Part> {
   if (watchToken !== null) agent.tokens.forWatch = (watch) => secretFor(watch, watchToken, agent.datacenter);
   const isNew = (await platform.blobs.read(FILES.mayBootstrap)) !== null;
   if (isNew) server.add(await firstServerBootstrap(agent, watchToken));
-  // Any other server would form a cluster without a management token.
-  agent.serverRole.forming.directory.mayPromise = false;
+  // Only the server where `init` ran first starts the cluster. Any other would form one without a management token.
+  agent.serverRole.forming.directory.startWith(isNew ? "alone" : "join");
   const firstToken = await platform.blobs.read(FILES.awaitsAdmission);
   if (firstToken !== null) server.add(newServer(agent, signer, text(firstToken)));
   server.add(identifyingDatacenter(agent));

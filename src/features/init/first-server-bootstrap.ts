@@ -1,4 +1,4 @@
-// Starts a new group on the server where `init` ran first, and creates that server's own tokens. The permission is a
+// The server where `init` ran first starts a new cluster alone. This creates its own tokens. The permission is a
 // file that is then deleted, so a server that loses its log cannot create a second datacenter.
 import type { Agent } from "../../agent/agent.ts";
 import type { ServerPart } from "../../server/server-part.ts";
@@ -48,9 +48,5 @@ export async function firstServerBootstrap(agent: Agent, watchToken: WatchToken 
       step();
     });
   };
-  return {
-    started: () => agent.serverRole.forming.bootstrapAlone(),
-    led: step,
-    commandDone: step,
-  };
+  return { led: step, commandDone: step };
 }

@@ -27,9 +27,9 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
 
   const search = async (): Promise<void> => {
     for (let said = ""; !server.hasRaftState && !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {
-      directory.mayPromise = false;
+      directory.permit("join");
       const failures = await callAll(agent);
-      directory.mayPromise = failures.length === 0 && managementToken !== "";
+      if (failures.length === 0 && managementToken !== "") directory.permit("expect");
       const why = failures.map(({ address, reason }) => `${address} ${reason}`).join();
       if (why !== said && !server.hasRaftState && !signal.aborted) explain(agent, failures);
       said = why;
