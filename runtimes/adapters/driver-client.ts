@@ -1,4 +1,4 @@
-// Makes the driver's client from its options and the environment.
+// Makes the client that the unstorage driver uses, from the driver's options and the environment.
 import { type Client, type ClientOptions, createClient } from "../../src/client/app-client.ts";
 import type { ClientFetch, TokenSource } from "../../src/client/transport.ts";
 import { agentUrl } from "../../src/util/agent-url.ts";
@@ -41,7 +41,7 @@ export function checkConnection(options: DriverConnection): void {
 export function connect({ address, addresses, token, datacenter, fetch, binding }: DriverConnection): Client {
   const ssl = sslVariable(token !== undefined);
   const urlOf = (given: string): string => {
-    // The client says what is wrong with it.
+    // An invalid address is passed on unchanged, so that `createClient` says what is wrong with it.
     if (typeof given !== "string" || !given.trim()) return given;
     const { url, unixSocket } = agentUrl(given.trim(), ssl);
     if (unixSocket) throw new TypeError("the driver can use no Unix socket: give it an HTTP address");

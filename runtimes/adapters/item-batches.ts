@@ -67,6 +67,7 @@ export async function readMany(client: Client, keys: readonly string[]): Promise
     for (const key of batch) {
       // A transaction leaves out what the token may not read. A plain read is refused, and names the missing right.
       const entry = found.get(key) ?? (await client.kv.get(key)).value;
+      // For a missing key, "get-or-empty" returns an entry without a create index.
       entries.push(entry?.CreateIndex ? entry : null);
     }
   }

@@ -20,6 +20,7 @@ function escape(character: string): string {
   return Array.from(bytes, hex).join("");
 }
 
+/** Escapes one segment of a path. "." and ".." are escaped too, and an empty segment becomes "~". */
 const encodePart = (part: string): string =>
   /^\.\.?$/.test(part) ? part.replaceAll(".", escape) : part.replace(ESCAPED, escape) || "~";
 

@@ -1,4 +1,5 @@
-// Turns the states of a followed folder into unstorage's events.
+// Implements `watch` for the unstorage driver. The client delivers the whole folder of keys after each change, but
+// unstorage wants one event for each item. So each state of the folder is compared with the one before.
 import type { Client } from "../../src/client/app-client.ts";
 import { bytes } from "../../src/client/kv/codec.ts";
 import { isOutage, report as warn } from "../../src/client/outage.ts";

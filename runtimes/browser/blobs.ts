@@ -8,6 +8,7 @@ import { assert } from "../../src/util/assert.ts";
 import { concat } from "../../src/util/bytes.ts";
 
 const STORE = "blobs";
+/** The size of the chunks in which `open` yields a blob. */
 const PIECE_BYTES = 64 * 1024;
 
 /** The blobs of one database. */

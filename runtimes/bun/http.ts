@@ -5,6 +5,7 @@ import { countsConnections, listenHttp as listenWithConnectionLimit } from "../n
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
-  // Bun's own `fetch` opens 256 connections, which is more than the limit for one client.
+  // Bun's own `fetch` opens 256 connections, which is more than the limit for one client. So the limit counts a
+  // client's held requests instead, except on a Unix socket or with a write timeout.
   return (countsConnections(options) ? listenWithConnectionLimit : listenWithHeldLimit)(handle, options);
 }

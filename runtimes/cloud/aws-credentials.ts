@@ -12,9 +12,11 @@ interface Credentials extends SigningCredentials {
   readonly expiresAtMs?: number;
 }
 
+/** How long before they expire credentials are renewed. */
 const RENEWAL_MARGIN_MS = 300_000;
 /** Keys without an expiry are read again too, because their file may be replaced. */
 const CACHE_MS_MAX = 900_000;
+/** The shortest pause between renewals, unless the credentials expire sooner. */
 const CACHE_MS_MIN = 30_000;
 /** The hosts that may get a container's token without TLS: loopback, ECS and EKS. */
 const CONTAINER_HOST = /^(?:localhost|127(?:\.\d+){3}|\[::1\]|169\.254\.170\.23?|\[fd00:ec2::23\])$/;
@@ -31,6 +33,7 @@ export function awsCredentials(host: CloudHost, region: string): () => Promise<S
     try {
       held = await findCredentials(host, region);
     } catch (error) {
+      // If the renewal fails, temporary credentials stay in use until they expire.
       if (held?.expiresAtMs === undefined || held.expiresAtMs <= host.wall()) throw error;
     }
     const leftMs = (held.expiresAtMs ?? Infinity) - host.wall();

@@ -1,4 +1,5 @@
-// Everything that the code in this folder uses from its machine. Tests replace all of it.
+// The code in this folder talks to the APIs of clouds, as for cloud auto-join. `CloudHost` is everything that it uses
+// from the computer that it runs on. Tests replace all of it.
 import { OperationalError } from "../../src/types/error.ts";
 import { withoutOwnSecret } from "../../src/util/shown-path.ts";
 

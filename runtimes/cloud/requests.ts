@@ -83,6 +83,7 @@ export async function allPages<T>(
   return fail("the API returns pages without end");
 }
 
+/** The part of a request's URL that an error message may show. */
 function placeOf({ url }: CloudRequest): string {
   if (!/^https?:\/\//i.test(url) || !URL.canParse(url)) fail("an endpoint is not an http:// or https:// URL");
   const { origin, pathname } = new URL(url);

@@ -11,6 +11,7 @@ const FREE_CALLS = 50;
 const RESERVED_CALLS = 10;
 const REMEMBERED_MS = 86_400_000;
 const REFUSED = /too many subrequests/i;
+/** The name of the stored row that remembers the limit. */
 const LIMIT = "calls-max";
 
 interface Limit {

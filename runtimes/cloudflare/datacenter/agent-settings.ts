@@ -27,7 +27,7 @@ export function configOf(environment: Environment, datacenter: string): AgentCon
   const acl = { default_policy: "deny", enable_token_persistence: true };
   const invitation = invitationOf(environment, true);
   if (invitation !== null) {
-    // Here the secret is a local token, so it never leaves the Worker.
+    // In a Worker that has joined by an invitation, PROCONSUL_TOKEN is a local token, so it never leaves the Worker.
     const agent = secret || invitation.token;
     const defaults = { acl: { ...acl, tokens: { agent, config_file_service_registration: agent } } };
     return build(environment, datacenter, defaults, {
@@ -61,7 +61,7 @@ function build(environment: Environment, datacenter: string, defaults: object, i
     ports: { dns: -1, http: -1, https: -1, grpc: -1, grpc_tls: -1, serf_wan: -1 },
     disable_coordinates: true,
     ui_config: { enabled: true },
-    // Routes need it. It stores nothing until somebody asks for a certificate or a virtual IP.
+    // Mesh routes need `connect`. It stores nothing until somebody asks for a certificate or a virtual IP.
     connect: { enabled: true },
     remote_datacenters: datacentersOf(environment)
       .filter((name) => name !== datacenter)

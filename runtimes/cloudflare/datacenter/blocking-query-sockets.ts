@@ -75,7 +75,8 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
       if (isHeld && fingerprint !== kept.fingerprint) return null;
       const changed = isHeld && !kept.isEmpty ? untilListChanges(agent.server, target, rights, signal) : null;
       if (changed !== null) return changed;
-      // Some rises of the index do not wake a waiting query. With `held`, they do not end it after a sleep either.
+      // Some changes raise the index without waking a blocking query. After a sleep the query is asked again with its
+      // old index, and `held` keeps such a change from ending it then.
       let reply = ask(isHeld ? `${target}&held` : target, signal);
       // A query that already waits on an empty prefix goes on waiting, although its index has risen.
       if (kept.isEmpty && !(reply instanceof Promise) && isEmptyList(agent.server.state, target, reply))

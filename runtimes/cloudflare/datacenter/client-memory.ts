@@ -13,7 +13,7 @@ const KIB = 1024;
 export const WATCHER_BYTES: number = 20 * KIB;
 /** Each further watch of one stream. */
 const MEMBER_BYTES = 8 * KIB;
-/** A stream in the middle of a long state takes this many times the size of one message. */
+/** While a stream sends a large answer in several messages, it takes this many times the size of one message. */
 export const STATE_COPIES = 10;
 /** Clients have this part of the limit even if the records have filled it. */
 const SHARE_MIN = 0.1;
@@ -23,7 +23,7 @@ const UNAUTHORIZED_BYTES = 512 * KIB;
 /** `public` is an anonymous caller with rights. A `denied` one has none, and `unknown` has an invalid token. */
 export type CallerClass = "trusted" | "public" | "denied" | "unknown";
 
-/** What one client takes. */
+/** The memory that one socket or request takes, and the class of its caller. */
 export interface MemoryShare {
   readonly standing: CallerClass;
   readonly bytes: number;
@@ -42,7 +42,7 @@ export async function callerClassOf(agent: Agent, token: string): Promise<Caller
   return reachOf(rights).hasAny ? "public" : "denied";
 }
 
-/** The account of one instance of an object. */
+/** Counts the memory that clients take in one running object, by class of caller. */
 export class ClientMemory {
   readonly lists: WaitingLists = new WaitingLists();
   readonly #shares = new Map<object, MemoryShare>();
@@ -74,7 +74,7 @@ export class ClientMemory {
         status: 403,
         headers: codeHeader("permission-denied/right-missing"),
       });
-    // A secondary may only have failed to reach its primary.
+    // Only the primary says that a token is unknown. A secondary may just have failed to reach the primary.
     if (share.standing === "unknown" && agent.server.federation.isPrimary)
       return new Response("ACL not found", { status: 403, headers: codeHeader("permission-denied/token-unknown") });
     const why = "The datacenter has no memory for another watcher: try again, watch less, or poll with ?stale\n";

@@ -152,6 +152,7 @@ export class DatacenterObject {
     await this.#heard((running) => this.#sockets.closed(socket, 1006, String(error), running));
   }
 
+  /** Handles an event of a socket, starting the agent first if needed. It is billed as `requests` requests. */
   async #heard(tell: (running: RunningAgent) => Promise<void>, requests = 0): Promise<void> {
     this.#enter(requests);
     try {
@@ -172,8 +173,8 @@ export class DatacenterObject {
     const from = addressOf(request);
     const token = givenToken(request);
     if (acl !== null) {
-      // Until this object has the secret, anyone could bootstrap its ACLs. During a deployment, a newer Worker may
-      // already have the secret and so pass on every request.
+      // Until this object has the secret PROCONSUL_TOKEN, anyone could bootstrap its ACLs. During a deployment, a newer
+      // Worker may already have the secret and so pass on every request.
       if (!this.#environment.PROCONSUL_TOKEN && request.headers.has("cf-ray"))
         return new Response("The object has no secret yet: retry after the deployment\n", { status: 503 });
       const failure = secretRefusal(request, this.#environment) ?? (await acl.management.update()?.catch(startRefusal));
@@ -195,7 +196,7 @@ export class DatacenterObject {
     );
   }
 
-  /** Handles a checker's report of changed results. */
+  /** Handles a report of changed results from a checker: an object that runs health checks in another region. */
   async #take({ agent }: RunningAgent, request: Request): Promise<Response> {
     const { region, reports } = await readReports(request);
     await agent.local.load();
@@ -263,7 +264,9 @@ export class DatacenterObject {
     return running;
   }
 
-  /** Resumes the inherited sockets, after any previous secret has been revoked. */
+  /**
+   * Resumes the sockets that stayed open while the object slept, after any previous PROCONSUL_TOKEN has been revoked.
+   */
   async #resume(running: RunningAgent, joined: Environment): Promise<void> {
     const { agent } = running;
     if (agent.gate.isOn) {

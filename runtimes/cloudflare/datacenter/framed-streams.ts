@@ -4,11 +4,14 @@ import { asFrames, type StreamEncoder, frameOf } from "../../../src/http/watch/p
 import { EVENT_STREAM, eventOf } from "../../../src/http/watch/sse.ts";
 import { PACKED_HEADER, SETTLED } from "../object-protocol.ts";
 
-/** The Worker sets the header for `?gzip`. */
+/** Whether large messages go out compressed, as frames. The Worker sets `PACKED_HEADER` for `?gzip`. */
 export const wantsFrames = ({ headers }: Request): boolean =>
   headers.has(PACKED_HEADER) && acceptsGzip({ header: (name) => headers.get(name) });
 
-/** The readers of one change share its compression, but objects must not share promises. */
+/**
+ * One encoder for each Durable Object. The watches that get the same change share the work of compressing it, but
+ * objects must not share promises.
+ */
 const encoders = new WeakMap<object, StreamEncoder>();
 
 /** What to send over a watch's socket for these messages, which may end with `SETTLED`. */

@@ -28,6 +28,7 @@ export class ManagementToken {
    * have no copy of the token, and a restore brings back a secret that must gain nothing.
    */
   readonly #secrets: StoredTable;
+  /** Whether, since this start, the registrations have been switched from earlier secrets to the current one. */
   #hasFollowed = false;
   readonly #secret: string;
   readonly #datacenters: readonly string[];
@@ -61,9 +62,9 @@ export class ManagementToken {
     const { state, federation } = this.#server;
     const { SecretID: stored = "", Local = this.#isInvited } = state.aclToken(ACCESSOR_ID).value ?? {};
     if (stored === this.#secret && Local === this.#isInvited) return true;
-    // A secret that is also a token of the machines stays theirs.
+    // If the secret is already another token of the datacenters that invited this Worker, that token is left alone.
     if (this.#isInvited) return stored === "" && state.aclTokenBySecret(this.#secret).value !== null;
-    // The invitation was removed after the primary had moved. An earlier secret must still end.
+    // The invitation was removed after the primary had moved. An earlier secret must still be revoked.
     if (Local) return !federation.isPrimary && stored === this.#secret;
     // A secondary updates its copy of the token only if it has one and the primary is in this Worker.
     return !federation.isPrimary && (stored === "" || !this.#datacenters.includes(federation.primary.Datacenter));
@@ -127,7 +128,8 @@ export class ManagementToken {
     for (const id of new Set([old?.AccessorID, state.aclTokenBySecret(SecretID).value?.AccessorID]))
       if (id !== undefined) writes.push(server.write({ type: "acl.token-delete", id }));
     const anonymous = anonymousToken(CreateTime);
-    // A Worker that has left the machines must not give their anonymous rights to the internet.
+    // A Worker that has left the datacenters that invited it still has a copy of their anonymous token. Reset that, or
+    // anyone on the internet would have its rights.
     if (old?.Local && federation.primary.Epoch === 0)
       writes.push(
         server.write({
@@ -150,7 +152,7 @@ export class ManagementToken {
       changes,
     });
     const commands: Command[] = [];
-    // Until the first copy brings these, the token would have no rights.
+    // Until replication from the primary first brings these, the token would have no rights.
     if (state.aclToken(ANONYMOUS_ACCESSOR_ID).value === null)
       commands.push(
         copy({ table: "aclPolicies", rows: builtinPolicies(), deleted: [] }),

@@ -6,8 +6,12 @@ import type { Reply } from "../../../src/http/reply.ts";
 import { givenToken } from "../acl-mismatch.ts";
 import { type ClientMemory, callerClassOf, WATCHER_BYTES } from "./client-memory.ts";
 
-/** A login fits in this, so unauthorized callers cannot keep it out. */
+/**
+ * A body up to this size is not counted. A login fits in it, so callers without rights cannot block logins by using up
+ * the memory that they share.
+ */
 const SMALL_BODY_BYTES = 16 * 1024;
+/** The size that is assumed for a body without a Content-Length. */
 const UNKNOWN_BODY_BYTES = 128 * 1024;
 
 const isBlocking = (query: URLSearchParams): boolean =>

@@ -83,6 +83,7 @@ async function tell(
 ): Promise<void> {
   const { agent } = running;
   const hasAcls = agent.gate.isOn;
+  // A null token stands for the agent's DNS token.
   const client = { from: "127.0.0.1", token: given ?? agent.tokens.dns };
   const refuse = (): void => say(socket, { ...NOTHING, ID: id, Status: REFUSED });
   if (await lacksRequiredToken(agent, given ?? "")) return refuse();

@@ -15,7 +15,7 @@ const FRAME_BYTES = 512 * 1024;
 
 /**
  * True for a prefix without keys, whose index rises with writes elsewhere (`src/endpoint/empty-prefix.ts`). False while
- * it may still have overdue keys, because their sweep must wake those who wait.
+ * it may still have keys that have expired but are not deleted yet, because their deletion must wake those who wait.
  */
 export function isEmptyList(state: StateStore, target: string, { status }: Reply): boolean {
   if (status !== 404 || !/^\/v1\/kv\/.*[?&](?:recurse|keys)\b/.test(target)) return false;
@@ -26,7 +26,10 @@ export function isEmptyList(state: StateStore, target: string, { status }: Reply
   return isEmpty;
 }
 
-/** Adds the earliest deadline in a reply to its lease. */
+/**
+ * A lease says how long the Worker or a replica may hold an answer. This adds to it the time at which the first key in
+ * the reply expires.
+ */
 export function withDeadline(lease: Lease, target: string, { headers }: Reply, body: Uint8Array): Lease {
   const ExpiresAtMs = deadlineOf(target, headers, body);
   return ExpiresAtMs === Infinity ? lease : { ...lease, ExpiresAtMs };

@@ -18,7 +18,7 @@ declare const WebSocketPair: new () => { 0: ObjectSocket; 1: ObjectSocket };
 
 /** Cloudflare limits attachments to 16 KiB. This leaves room for serialization overhead. */
 const ATTACHMENT_CHARS_MAX = 15_100;
-/** The part of that for the `MemoryShare`. */
+/** The part of an attachment that is reserved for the socket's `MemoryShare`. */
 const SHARE_CHARS = 100;
 /** How many clients' sockets may be in the middle of opening at once. */
 const OPENING_MAX = 8;
@@ -93,6 +93,7 @@ export class ObjectSockets {
     const refusal = this.memory.refusal(running.agent, share);
     if (refusal !== null) return refusal;
     this.memory.set(request, share);
+    // Other sockets may use up the memory during this wait, so it is checked again afterwards.
     await this.#opening.enter(request, 1);
     const late = setTimeout(() => this.#opening.leave(request), OPENING_MS);
     try {

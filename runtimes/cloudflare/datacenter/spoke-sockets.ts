@@ -30,7 +30,7 @@ export const spokes: SocketPurpose = {
   },
 };
 
-/** Implements `Anchor` on the object's sockets. */
+/** Shows the hub its spokes: each open socket is one link of the `Anchor`. */
 export const hubOf = (sockets: ObjectSockets): Anchor => ({
   links: () => sockets.of(NAME).flatMap((socket) => (socket.readyState === OPEN ? [linkOf(socket, sockets)] : [])),
 });

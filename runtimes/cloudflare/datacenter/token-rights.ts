@@ -11,7 +11,10 @@ export async function rightsOf({ gate, tokens }: Agent, token: string): Promise<
   return rights instanceof TokenRights ? rights : null;
 }
 
-/** Returns the lease for an answer. The answer must be read after `rights` were resolved. */
+/**
+ * Returns the lease for an answer: which rights it was filtered for, and until when it may be held. The answer must be
+ * read after `rights` were resolved.
+ */
 export function leaseOf({ gate, timers }: Agent, rights: TokenRights | null): Lease {
   if (rights === null) return gate.isOn ? { UntilMs: 0 } : {};
   const untilMs = Math.min(rights.token?.expiresAtMs ?? Infinity, Date.now() + rights.staleAtMs - timers.now);

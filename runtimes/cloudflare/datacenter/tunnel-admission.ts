@@ -18,7 +18,7 @@ import { readMeta, writeMeta } from "../storage/schema.ts";
 import { applicantIn, type TunnelEvents } from "./tunnel-sockets.ts";
 
 const NAME = "clusters";
-// Servers show 200 characters of these.
+// The reasons for a refusal. The refused server shows only their first 200 characters.
 const REFUSED =
   'it belongs to another cluster. If this one is a copy, remove the Worker here with "proconsul invite delete ID". If it replaces the original, invite the Worker again';
 const UNCONFIRMED =
@@ -85,6 +85,7 @@ const hostOf = (agent: Agent, { primary, token, key }: WorkerInvitation, sql: Sq
   wall: () => agent.platform.wall(),
 });
 
+/** Returns null if the datacenter that is asked cannot be reached. */
 async function unlessSilent<T>(ask: () => Promise<T>): Promise<T | null> {
   try {
     return await ask();

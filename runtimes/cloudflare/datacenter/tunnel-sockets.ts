@@ -1,4 +1,5 @@
-// Admits the sockets that servers on machines open to the Worker that they have invited. tunnels.ts uses them.
+// A datacenter on machines can invite a Worker to join it. Its servers then open WebSockets to the Worker, called
+// tunnels. This file admits those sockets, and tunnels.ts uses them.
 import type { Agent } from "../../../src/agent/agent.ts";
 import type { Applicant } from "../../../src/features/invited-worker/accepted-clusters.ts";
 import { KEY_HEADER, TUNNEL_PATH } from "../../../src/features/invited-worker/invitation.ts";
@@ -31,7 +32,10 @@ export interface TunnelEvents {
 /** The handler of each agent's tunnels. Only the agent of an invited Worker has one. */
 export const tunnelsOf: WeakMap<Agent, TunnelEvents> = new WeakMap();
 
-/** Null if the socket may open. Its other end can pose as the primary, so no other secret of the Worker will do. */
+/**
+ * Returns null if the socket may open. The request needs the invitation's key. The other end of a tunnel can pose as
+ * the primary, so no other secret of the Worker will do.
+ */
 export async function answerTunnelRequest(
   request: Request,
   environment: Environment,
