@@ -30,7 +30,7 @@ const OPEN =
 export function api({ guardedByApp }: ApiOptions = {}): Hono {
   const app = mountable(async (c, given, prefix) => {
     const url = new URL(given.url);
-    // Its refusal would take the anonymous token for a secret that has leaked.
+    // Refuse plain HTTP before the anonymous token is added, or the refusal would take it for a secret that has leaked.
     if (plainHttpRefusal(given, url) !== null) return serveDatacenter(given, c.env, prefix);
     const { hasAcls, isOpen } = await workerConfig(environmentOf(c.env ?? {}));
     if (isOpen && guardedByApp !== true) throw new Error(OPEN);

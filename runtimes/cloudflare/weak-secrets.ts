@@ -3,7 +3,10 @@ import type { Environment } from "./worker-variables.ts";
 
 const SECRETS = ["PROCONSUL_TOKEN", "PROCONSUL_GATEWAY_TOKEN", "PROCONSUL_WITNESS_TOKEN"] as const;
 const CHARS_MIN = 16;
-/** Random hexadecimal text of that length has more, almost always. */
+/**
+ * The fewest different characters in a secret. Random hexadecimal text of `CHARS_MIN` characters almost always has
+ * more.
+ */
 const DISTINCT_MIN = 6;
 
 const isWeak = (secret: string): boolean =>

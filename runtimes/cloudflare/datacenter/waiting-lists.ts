@@ -8,6 +8,7 @@ import { CapacityGate } from "../../../src/http/watch/room.ts";
 const WAITING_MAX = 256;
 /** Clients give up after 20 s of silence. */
 const WAIT_MS = 15_000;
+/** How often the first read in the queue looks for room. */
 const LOOK_MS = 50;
 
 /** The reads that wait at one object. */

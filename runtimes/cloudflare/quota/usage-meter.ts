@@ -37,7 +37,7 @@ export function meterOf(id: string): UsageMeter {
 
 /** What one isolate has counted of one object. */
 export class UsageMeter {
-  /** How far into a step it is saved, above 0 and up to 1. */
+  /** How far into a step the counts are saved, above 0 and up to 1. */
   #phase: number;
   /** Null until the saved counts have been read. */
   #step: number | null = null;

@@ -71,6 +71,7 @@ class Followed {
   leaseEndMs = Infinity;
   /** Null until the first answer arrives, or if only the datacenter can answer. */
   kept: CachedRegionAnswer | null = null;
+  /** Only the datacenter object can answer this query. */
   isDirect = false;
   /** The object has confirmed the answer and will report the next change. */
   isHeld = false;
@@ -224,8 +225,8 @@ export class RegionReplica {
   }
 
   /**
-   * Waits for an answer without the overdue keys, which the object would send by itself only with its next sweep.
-   * Only a request causes this, and all that come meanwhile share one query.
+   * Waits for an answer without the keys that have expired. By itself, the object would send one only when it next
+   * deletes such keys. Only a request causes this, and all that come meanwhile share one query.
    */
   async #renewed(followed: Followed): Promise<void> {
     if (!this.#isLinked) return;
