@@ -18,7 +18,7 @@ export class OutgoingCalls {
   readonly #allowance: CallAllowance;
   readonly #changed: () => void;
   #calls = 0;
-  /** Calls that wait for the next event. */
+  /** Calls that wait for the next event, because this one has used up its allowance. */
   #held: (() => void)[] = [];
   /** `busy` and `alarmInMs`, as they were last announced. */
   #told = "false null";

@@ -55,6 +55,7 @@ export class ObjectPlatform implements Platform {
   memory: Platform["memory"];
   /** Set by a datacenter object. */
   usage?: NonNullable<Platform["usage"]>;
+  /** The time of the alarm that was already set when this instance started, in monotonic milliseconds. */
   inheritedAlarm: number | null = null;
   readonly checkRefusal: (spec: CheckSpec) => string | null = checkRefusal;
   readonly report: (event: ReportEvent) => void;

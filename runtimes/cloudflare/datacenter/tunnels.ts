@@ -76,7 +76,7 @@ class Tunnels implements Peers, TunnelEvents {
     });
   }
 
-  /** Those that have a socket, and always the primary. */
+  /** The datacenters from which a server has a socket open, and always the primary. */
   get datacenters(): KnownDatacenter[] {
     const known = new Map<string, KnownServer[]>([[this.#agent.server.federation.primary.Datacenter, []]]);
     for (const socket of this.#open) {

@@ -42,6 +42,7 @@ interface KeptWatch extends SocketClient {
 interface Session {
   readonly feed: WatchFeed;
   readonly over: AbortController;
+  /** The watch is sending its whole answer (a `state` event) in several messages, and has not sent the last yet. */
   isInState?: boolean;
 }
 

@@ -91,7 +91,10 @@ export class GuardedStorage implements DurableStorage {
     }
   }
 
-  /** Repeats a refused write until it succeeds. It replaces the one of that name, and null only cancels that one. */
+  /**
+   * Repeats a refused write until it succeeds. It replaces any waiting write of the same name. A null `write` only
+   * cancels that one.
+   */
   later(name: string, write: (() => void) | null): void {
     this.#waiting.delete(name);
     if (write === null) return;

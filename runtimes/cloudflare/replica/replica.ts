@@ -174,7 +174,8 @@ export class RegionReplica {
     followed.trueAtMs = followed.sentAtMs;
     if (told.Status === AS_IT_WAS) {
       followed.isHeld = true;
-      // The object's clock is behind ours. Those who wait for a renewal ask it directly.
+      // A key in the answer has expired by this clock, but not yet by the datacenter object's. The requests that wait
+      // for a newer answer then ask that object directly.
       if (this.#isOverdue(followed)) followed.tell();
       return;
     }

@@ -4,7 +4,7 @@
 import type { SqlStorage } from "../object-state.ts";
 import { createShelf, first, LIVE, readMeta, type Shelf, writeMeta } from "./schema.ts";
 
-/** Empty, except during a restore. */
+/** The pair of SQL tables that a restore fills. It is empty at other times. */
 export const STAGED: Shelf = { rows: "staged", large: "staged_large" };
 /** Set in `meta` while that shelf may have rows. */
 const STAGING = "staging";

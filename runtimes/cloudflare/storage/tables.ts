@@ -66,7 +66,10 @@ export class SqlTables implements TableStorage {
   }
 }
 
-/** The tables on one shelf, and what is known about them without a query. */
+/**
+ * The tables on one shelf (the live pair of SQL tables, or the pair that a restore fills), and what is known about them
+ * without a query.
+ */
 class OpenShelf {
   readonly sql: SqlStorage;
   readonly names: Shelf;
