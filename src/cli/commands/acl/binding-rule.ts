@@ -98,6 +98,7 @@ function ruleId(call: Invocation): Promise<string> {
   return fullId(call, "binding rule", required(call, "id"));
 }
 
+/** Builds a rule from the flags. In an update, `base` is the stored rule, which supplies the fields not given. */
 function readRule(call: Invocation, method: string, base?: AclBindingRule): AclBindingRuleInput {
   const { flags } = call;
   // The server refuses an unknown type.

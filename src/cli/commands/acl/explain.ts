@@ -6,6 +6,7 @@ import { columns } from "../../table.ts";
 import { formatted } from "./shared-flags.ts";
 import { fullId } from "./find-record.ts";
 
+/** The exit code if any of the permissions is denied. */
 const DENIED = 2;
 
 /** The `acl explain` command. */

@@ -1,5 +1,6 @@
-// The flags that link a token or role to policies, roles, identities and templates. Each has a plain form, and some
-// commands also take it with the prefix "append-" or "replace-".
+// The flags that give a token or role its grants: policies, roles, identities and templated policies. Each has a plain
+// form, such as -policy-name. Some update commands also take it with the prefix "append-", which adds to the existing
+// list, or "replace-".
 import type {
   AclLink,
   AclNodeIdentity,

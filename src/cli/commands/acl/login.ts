@@ -7,11 +7,15 @@ import { CliError } from "../../command.ts";
 import { readSecret } from "../../text-input.ts";
 import { action, required } from "./shared-flags.ts";
 
+/** How often `login` asks whether the new token has reached the agent's server, before it goes on regardless. */
 const REPLICATION_TRIES = 20;
 const REPLICATION_PAUSE_MS = 100;
 
 const usage = "Unsupported: this build has no aws-iam or oidc auth method.";
-/** Declared so that scripts get the reason instead of "flag provided but not defined". */
+/**
+ * Consul's flags for auth methods that Proconsul lacks. They are declared so that a script that passes one is told why
+ * it fails, instead of "flag provided but not defined".
+ */
 const unsupportedFlags: readonly FlagSpec[] = [
   ...["aws-auto-bearer-token", "aws-include-entity"].map((name): FlagSpec => ({ name, type: "bool", usage })),
   ...[

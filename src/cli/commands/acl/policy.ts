@@ -84,6 +84,7 @@ export const policyCommands: readonly CliCommand[] = [
   }),
 ];
 
+/** Builds a policy from the flags. In an update, `base` is the stored policy, which supplies the fields not given. */
 async function readPolicy(call: Invocation, base?: AclPolicy): Promise<AclPolicyInput> {
   const { flags } = call;
   return {

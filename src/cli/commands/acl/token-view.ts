@@ -1,4 +1,5 @@
-// Shows a token, either with its links or expanded to all of its rules.
+// Formats a token for the `acl` commands. The plain view names the policies, roles and identities that it links to. The
+// view for `acl token read -expanded` also shows the rules of each.
 import { POLICY_TEMPLATES, renderTemplate } from "../../../acl/templates.ts";
 import type { AclExpandedToken, AclPolicy, AclToken } from "../../../client/api/acl-types.ts";
 import type { AclGrants } from "../../../types/acl.ts";
