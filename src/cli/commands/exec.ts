@@ -11,6 +11,7 @@ import { CliError, UsageError } from "../command.ts";
 import { attempt, failed } from "../error-text.ts";
 
 const SESSION_TTL_MS = 15_000;
+/** The exit code if the command failed on a node, or a node acknowledged the job but did not finish it. */
 const SOME_FAILED = 2;
 const eventName = "_rexec";
 
@@ -57,6 +58,7 @@ code is 2 when the command failed on a node.`,
     const client = await call.client();
     const { Config } = (await client.agent.self()).value;
     const node = await sessionNode(call, client, Config.Datacenter);
+    // With several addresses in -http-addr, the command may fail over, so the session must outlive its agent's node.
     const outlives = call.addresses.length > 1 && { NodeChecks: [], OutlivesNode: true };
     return call.interruptible(async (signal) => {
       const session = await holdSession(
@@ -112,7 +114,10 @@ async function fire(call: Invocation, client: CommandClient, session: string): P
   call.printVerbose(`Fired remote execution event: ${ID}`);
 }
 
-/** Collects results until the nodes have been quiet for long enough. */
+/**
+ * Prints the results that nodes write below the job's prefix: `NODE/ack`, `NODE/out/…` and `NODE/exit`. It does not
+ * know how many nodes will answer, so it stops when no key has changed for the time in -wait.
+ */
 class Job {
   readonly #call: Invocation;
   readonly #client: CommandClient;

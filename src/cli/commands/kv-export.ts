@@ -29,6 +29,7 @@ keep their expiry times. It fails if ACLs hide some of the keys.
   http: "datacenter",
   streams: true,
   async run(call) {
+    // What to print before the next batch of entries: the opening bracket at first, then a comma.
     let before = "[";
     const prefix = keyOperand(call, true);
     const ifHidden = call.flags.bool("allow-partial")

@@ -24,14 +24,20 @@ interface Exported {
 }
 
 interface Entry extends NewKey {
-  /** The names of its fields that have a value, but no effect. */
+  /** The names of the entry's unknown fields that have a value. The import ignores them, and warns of each. */
   ignored: string[];
 }
 
-/** The fields that are read, and the indexes of the API's lists, which every store sets for itself. */
+/**
+ * The fields of an entry that cause no warning: those that are imported, and the indexes in the output of
+ * `/v1/kv/?recurse`, which every store sets for itself.
+ */
 const EXPECTED = /^(?:[kK]ey|[fF]lags|[vV]alue|ExpiresAt|(?:Create|Modify|Lock)Index)$/;
 
-/** `Date.parse` alone would guess at other text. The RFC also allows a space for the "T", and lower case. */
+/**
+ * The form that `ExpiresAt` must have. It is checked first, because `Date.parse` would guess at text in any other form.
+ * RFC 3339 also allows a space for the "T", and lower case.
+ */
 const RFC_3339 = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:\d\d)$/i;
 
 export const kvImport: CliCommand = {
@@ -53,7 +59,8 @@ and other unknown fields cause a warning.
     const prefix = checkedPrefix(call.flags.string("prefix"));
     const entries = parseExport(await readTextOperand(call, operand), await missingAtHint(call, operand));
     const client = await call.client();
-    // Permanent keys go first, since Consul takes no others.
+    // Keys without an expiry time go first. Consul refuses expiring keys, so an import into it still writes all the
+    // rest.
     const ordered = entries
       .map((entry) => ({ ...entry, key: underPrefix(prefix, entry.key) }))
       .sort((a, b) => Number(a.expiresAt < Infinity) - Number(b.expiresAt < Infinity));

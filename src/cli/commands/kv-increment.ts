@@ -6,7 +6,7 @@ import { writtenKey } from "./kv-put.ts";
 
 const NOT_IMPLEMENTED = 501;
 
-/** The command. */
+/** The `kv increment` command. */
 export const kvIncrement: CliCommand = {
   name: "kv increment",
   synopsis: "Adds to a counter",

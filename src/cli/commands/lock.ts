@@ -10,6 +10,7 @@ import type { CliCommand, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { attempt } from "../error-text.ts";
 
+/** The exit code with -child-exit-code if the program failed or was killed. */
 const CHILD_FAILED = 2;
 
 export const lock: CliCommand = {
@@ -70,7 +71,7 @@ the same number.`,
         ...(tryNs > 0 ? { tryForMs: tryNs / nsPerMs } : {}),
         monitorRetries: retries,
         monitorRetryMs: 1_000,
-        // As in Consul, the command does not wait for an agent that fails.
+        // As in Consul, an error from the agent ends the attempt to get the lock, instead of being retried.
         onError(error) {
           throw error;
         },
@@ -94,7 +95,10 @@ the same number.`,
   },
 };
 
-/** Runs `act` with a signal that aborts on anything that would end this process, and leave its child running. */
+/**
+ * Runs `act` with a signal that aborts when this process gets a fatal signal, or the shell that started it ends. `act`
+ * can then stop the child, which would otherwise run on without the lock.
+ */
 async function untilSignal({ io }: Invocation, act: (signal: AbortSignal) => Promise<number>): Promise<number> {
   const stop = new AbortController();
   const offShell = (await io.supervisor?.())?.whenShellEnds(() => stop.abort());

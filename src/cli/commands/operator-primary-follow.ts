@@ -1,4 +1,6 @@
-// `operator primary follow`: lets a secondary give up its own ACLs and config entries for the primary's. Not in Consul.
+// `operator primary follow`, which Consul lacks. A datacenter that had ACLs or config entries before it became a
+// secondary would lose them by copying the primary's, so it copies nothing until an operator confirms the loss. This
+// command lists the records, saves a snapshot, and sends that confirmation.
 import type { JoinPreview } from "../../types/join-preview.ts";
 import { CliError, type CliCommand } from "../command.ts";
 import { confirm, yesFlag } from "../confirm.ts";
@@ -7,7 +9,7 @@ import { receiveSnapshot, verifying } from "../snapshot-file.ts";
 
 const PATH = "operator/primary/follow";
 
-/** The command. */
+/** The `operator primary follow` command. */
 export const follow: CliCommand = {
   name: "operator primary follow",
   synopsis: "Lets a new secondary replace its own ACLs and config entries with the primary's",

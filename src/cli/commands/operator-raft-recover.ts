@@ -31,7 +31,7 @@ shows the plan and asks.`,
         call.print("\nThis was a dry run: nothing was changed.");
         return 0;
       }
-      // A script has nobody to ask.
+      // Ask for confirmation only at a terminal, because a script has nobody to answer.
       if (call.io.isTerminal?.("stderr") === true)
         await confirm(
           call,

@@ -1,4 +1,5 @@
-// `operator raft`: the servers of the Raft configuration.
+// `operator raft`: lists and removes the servers of the Raft configuration, and transfers leadership. Consul lacks the
+// other two commands: `recover` restores a lost quorum, and `keep` lets a stray serve as a cluster of its own.
 import type { CliCommand } from "../command.ts";
 import { CliError } from "../command.ts";
 import { attempt, errorText } from "../error-text.ts";

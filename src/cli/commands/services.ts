@@ -119,6 +119,7 @@ function fileServices(path: string, source: string): RawObject[] {
     const { settings } = result;
     const single = settings.get("service") as RawObject | undefined;
     const services = [...((settings.get("services") ?? []) as RawObject[]), ...(single === undefined ? [] : [single])];
+    // Remembers where in the file each definition stands, so that an error can give its position.
     const places = new Places();
     places.add(path, document.positions);
     for (const service of services) judge(service, places);

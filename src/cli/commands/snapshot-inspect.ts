@@ -25,6 +25,7 @@ interface SnapshotContent {
   readable: boolean;
 }
 
+/** One row of the report: the number and total size of the records of one type, or of the keys under one prefix. */
 interface Sum {
   Name: string;
   Count: number;

@@ -22,6 +22,7 @@ import {
 import { isPlace, localPath, writePlace } from "../snapshot-url.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
 
+/** What -append-filename can add to a file's name, in the order in which it is added. */
 const nameParts = ["version", "dc", "node", "status"];
 
 const save: CliCommand = {
@@ -79,6 +80,7 @@ and keeps its Connect CA and peerings:
           meta = found;
         }),
       );
+      // A "place" is a URL, such as s3://bucket/name, instead of a local path.
       if (isPlace(file)) await writePlace(call.io, file, checked);
       else await call.io.writeFile(file, checked, 0o600);
     };
@@ -134,7 +136,7 @@ become valid and which are revoked. -dry-run shows both beforehand.`,
       }
       const { LeftOut, Access } = await restoreFile(call, client, protection, bytes);
       warnLeftOut(call, LeftOut);
-      // Standard output stays as Consul's.
+      // These notes go to standard error, so that standard output is the same as Consul's.
       if (Access !== null) call.warn(accessText(Access));
       if (urls > 0) call.warn(urlsText(urls));
     } catch (error) {

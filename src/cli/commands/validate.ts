@@ -37,6 +37,7 @@ datacenter had nothing else.`,
     const { flags, args } = call;
     if (args.length === 0) throw new UsageError("Must specify at least one config file or directory");
     const isOneFolder = args.length === 1 && (await call.io.stat(args[0]!).catch(() => null))?.isDirectory === true;
+    // A single folder may be a stack for "plan" and "apply". A feature then checks it, and returns the exit code.
     const code = isOneFolder ? await call.features.validateFolder?.(call, args[0]!) : null;
     if (typeof code === "number") return code;
     const format = flags.string("config-format");
@@ -69,7 +70,7 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   // Loaded on first use, because it brings parts of the agent with it.
   const { checkStart } = await import("../validate-start.ts");
   warnings.push(...(await checkStart(call.io, result.config)));
-  // With this flag, the files may be meant for another machine.
+  // With -skip-certificates, the certificate files may be on another machine, so they are not opened.
   const isForHere = !call.flags.bool("skip-certificates");
   if (isForHere && tlsSettingInUse(result.config) !== null)
     warnings.push(...((await call.io.checkCertificates?.(result.config)) ?? []));

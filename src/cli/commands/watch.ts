@@ -19,8 +19,8 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "given to the handler as ExpiresAt
 /** The watch types whose data each agent keeps for itself, so they cannot fail over to another. */
 const AT_AGENT = ["agent_service", "connect_leaf", "event"];
 /**
- * The wait of each blocking query if `-http-addr` is a list. It is short, because such a query fails over from a silent
- * agent only after its wait.
+ * The wait of each blocking query if `-http-addr` lists several agents. It is short, because an agent that has gone
+ * silent is noticed, and the next one tried, only after the wait has run out.
  */
 const FAILOVER_WAIT = "15s";
 

@@ -10,12 +10,16 @@ import { redactLog, redactValue } from "./redact.ts";
 
 /** What to record, and for how long. */
 export interface CapturePlan {
+  /** The values of `-capture`, such as "logs" or "pprof". */
   readonly targets: readonly string[];
   readonly durationMs: number;
   readonly intervalMs: number;
 }
 
-/** The files of the "state" target. Stale reads work without a leader. */
+/**
+ * The files that `-capture=state` records at each interval, and the API path of each. Those with `?stale` can be read
+ * without a leader.
+ */
 const STATE = {
   "raft.json": "/v1/operator/raft/configuration?stale",
   "autopilot.json": "/v1/operator/autopilot/state",
@@ -30,7 +34,7 @@ const STREAM_BYTES_MAX = 128 * 1024 * 1024;
 export const timeName = (wallMs: number): string =>
   `${new Date(wallMs).toISOString().slice(0, 19).replaceAll(":", "-")}Z`;
 
-/** One recording. */
+/** One run of `debug`. It collects the archive's files in memory, by their names. */
 export class Capture {
   readonly files: Map<string, Uint8Array> = new Map();
   /** Why files are missing or incomplete, by name. */

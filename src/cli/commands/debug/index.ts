@@ -13,8 +13,9 @@ const DURATION_MS = 300_000;
 const DURATION_MS_MIN = 10_000;
 const INTERVAL_MS = 30_000;
 const INTERVAL_MS_MIN = 5000;
+/** The mode of the files that are written: only their owner may read them. */
 const PRIVATE = 0o600;
-/** With the longest file name, the folder's name must fit a tar header. */
+/** The longest name of the folder inside the archive. Together with the longest file name, it must fit a tar header. */
 const FOLDER_CHARS_MAX = 60;
 
 /** The `debug` command. */
@@ -75,7 +76,7 @@ operator:read.`,
       capture.files.set("index.json", utf8(stringifyJson(index, true)));
       return (isArchive ? writeArchive : writeFolder)(call, output, capture.files);
     };
-    // Find out now if the path cannot be written.
+    // Save once before recording, so that a path that cannot be written fails at once, and not minutes later.
     await save();
     call.print(`==> Capturing ${plan.targets.join(", ")} for up to ${index.Duration}. Press Ctrl-C to finish early.`);
     await call.interruptible((signal) => capture.run(plan, signal).then(save));

@@ -3,11 +3,18 @@
 import { isSecret } from "../../../config/definitions/definition-display.ts";
 import { hidden } from "../../../util/secrets.ts";
 
+/** The names of the JSON fields that hold such free text. Every string in or below them is hidden. */
 const FREE_TEXT =
   /^(?:(?:script)?args|handler|body|notes|.*headers?|.*json|proxy|ConnectCAConfig|ConfigEntryBootstrap)$/i;
-/** The rest of the line is dropped too, because a failed handler's error contains its output. */
+/**
+ * The fields of a log line that hold a command or its output. The rest of the line is dropped too, because a failed
+ * handler's error contains its output.
+ */
 const LOGGED_TEXT = /\b(watch_handler|output|args|script|command)=[^\n]*/g;
-/** Of a request's target, only the area of the API stays, because the rest names keys. */
+/**
+ * The URL in the log line of an HTTP request. Only its first two segments stay, such as `/v1/kv`, because the rest
+ * names keys.
+ */
 const REQUEST_TARGET = /(Request finished: method=\S+ url=)"?((?:\/[\w-]+){0,2}).*(?= from=)/g;
 
 /** Reduces each URL to its scheme and host. */

@@ -76,7 +76,7 @@ function nameFrom(dir: string): string {
   return words.join("-").slice(0, 63).replace(/-$/, "");
 }
 
-/** A fresh repository counts as empty. */
+/** Refuses a folder that has files. One with only `.git`, as after `git init`, counts as empty. */
 async function checkEmpty({ io }: Invocation, dir: string): Promise<void> {
   let names: string[];
   try {
@@ -90,7 +90,11 @@ async function checkEmpty({ io }: Invocation, dir: string): Promise<void> {
   if (other !== undefined) throw new CliError(`${dir} is not empty: it has ${other}. Name a new or empty folder.`);
 }
 
-/** Never a bare version: Proconsul is not on the npm registry, so that would install somebody else's package. */
+/**
+ * Decides where the new project gets Proconsul from: the URL or tarball in -package, or else a copy of the running
+ * package. It is never a bare version: Proconsul is not on the npm registry, so that would install somebody else's
+ * package.
+ */
 async function sourceOf(call: Invocation): Promise<PackageSource> {
   if (call.flags.has("package")) {
     const given = call.flags.string("package");

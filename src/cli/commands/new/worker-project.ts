@@ -5,8 +5,12 @@ import type { PackageSource } from "../../io.ts";
 export interface WorkerProject {
   readonly name: string;
   readonly source: PackageSource;
+  /** Whether to bind every class in `OBJECTS`, and not only the datacenter's. */
   readonly hasAllObjects: boolean;
-  /** A workspace installs packages in a folder above the project, so the project cannot name their files. */
+  /**
+   * Whether the project lies inside a package manager's workspace. A workspace installs packages in a folder above the
+   * project, so the project's settings cannot name their files.
+   */
   readonly isInWorkspace: boolean;
 }
 
@@ -95,6 +99,7 @@ function packageJson(name: string, proconsul: string): string {
   return `${JSON.stringify(described, null, 2)}\n`;
 }
 
+/** The Wrangler settings that keep Proconsul's modules out of one bundle. In a workspace, they are commented out. */
 const SEPARATE_MODULES = [
   '"base_dir": "node_modules/proconsul/dist",',
   '"find_additional_modules": true,',
