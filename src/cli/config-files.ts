@@ -16,6 +16,7 @@ export async function readConfigFiles(
   paths: readonly string[],
   forced: ConfigFormat | null,
 ): Promise<ConfigFiles> {
+  // This generator does no I/O. It yields questions about files, and the loop sends back each answer or error.
   const reading = readConfigPaths(paths, forced);
   try {
     let step = reading.next();

@@ -5,6 +5,7 @@ import { ClientError } from "../client/transport.ts";
 import { CliError } from "./cli-error.ts";
 
 const RESET = "read: connection reset by peer";
+/** Each runtime's words for a failed connection, and Go's words for the same failure. */
 const reasons: readonly [RegExp, string][] = [
   [/ECONNREFUSED|ConnectionRefused|connection refused|Unable to connect/i, "connect: connection refused"],
   [/ENOTFOUND|EAI_AGAIN|FailedToResolve|failed to lookup address|dns error/i, "lookup: no such host"],

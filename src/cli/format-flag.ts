@@ -2,10 +2,12 @@
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import { UsageError } from "./cli-error.ts";
 
-/** The flag. */
+/** The -format flag, which `wantsJson` reads. */
 export const formatFlag: FlagSpec = { name: "format", type: "string", usage: '"pretty" (the default) or "json".' };
 
-/** Call it before acting, so that a typo changes nothing. @throws UsageError */
+/**
+ * Whether -format asks for JSON. Call it before acting, so that a typo in the flag changes nothing. @throws UsageError
+ */
 export function wantsJson(flags: FlagValues): boolean {
   const format = flags.string("format", "pretty");
   if (format !== "pretty" && format !== "json")

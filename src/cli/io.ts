@@ -14,7 +14,10 @@ import type { ArchiveAccess } from "../types/object-storage.ts";
 /** The subset of `fetch` that we use: an absolute URL and the usual options. */
 export interface Fetch {
   (url: string, init?: RequestInit): Promise<Response>;
-  /** The same connection, with only what the client needs. It spares a command the load of the runtime's `fetch`. */
+  /**
+   * A smaller `fetch` to the same agent, with only what the client needs. A command that uses it need not load the
+   * runtime's own `fetch`.
+   */
   readonly light?: { fetch: ClientFetch; Headers: typeof Headers };
 }
 
@@ -43,11 +46,12 @@ export interface CliIo {
    */
   readonly statusLine?: ((text: string) => void) | undefined;
   /**
-   * Says that the output is data. If it goes to a terminal, there is no status line from now on, because under
-   * `ssh -t` or `docker exec -t`, that would end up in the same file.
+   * A command calls this if its output is data that the user may save to a file. If standard output is a terminal,
+   * there is no status line from then on: `ssh -t` and `docker exec -t` merge both streams, so the line would end up in
+   * that file.
    */
   printsData?(): void;
-  /** Sets what a terminal is told if a signal ends the process. "" is nothing. Absent like `statusLine`. */
+  /** Sets a message to print if a signal ends the process. "" clears it. Absent unless standard error is a terminal. */
   readonly interruptNote?: ((text: string) => void) | undefined;
   /** Resolves when the output so far has been taken. Absent if output never queues up. */
   drain?(): Promise<void>;
@@ -163,7 +167,7 @@ export interface ShownBackup {
   started(fetch: (request: Request) => Promise<Response>): void;
 }
 
-/** How much of a request's body has left. */
+/** How much of a request's body has been sent so far. */
 export interface Sent {
   readonly bytes: number;
   /** The other side has acknowledged them. Otherwise some may still be in the socket's buffer. */

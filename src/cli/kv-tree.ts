@@ -43,6 +43,7 @@ async function* entriesOf(
       }),
     )
     .catch((error: ClientError) => {
+      // An agent's 404 without a body means that no key has this prefix.
       if (error.status !== NOT_FOUND || error.isStranger || error.body !== "") throw error;
     });
   if (!response) {
@@ -74,7 +75,10 @@ async function* entriesOf(
   }
 }
 
-/** Whether a tree that looks empty may be hidden. Without a token, only the read of a single key shows that. */
+/**
+ * Whether ACLs may be the reason why a prefix seems to have no keys. A listing without a token does not say that it was
+ * filtered, so this also reads a single key, and sees whether that is refused.
+ */
 async function isDenied({ reads }: Invocation, transport: Transport, prefix: string): Promise<boolean> {
   try {
     const tree = await transport.read(`kv/${segments(prefix)}`, reads, { keys: true }, []);

@@ -16,7 +16,7 @@ export async function* lastingStream(
     token = await tokenOf(agent);
     if (token === before) return;
     stream = await open().catch((error: unknown) => {
-      // The stream has ended with its agent.
+      // The agent cannot be reached, so the stream is over.
       if (error instanceof ClientError && error.status === 0) return null;
       throw error;
     });

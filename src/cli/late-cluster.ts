@@ -14,7 +14,10 @@ const READS = new Set(["GET", "HEAD", "OPTIONS"]);
 /** The agent's own services, checks and maintenance modes outlast a fresh start. */
 const REGISTRATION = /^\/v1\/agent\/(?:service\/|check\/|maintenance\b)/;
 
-/** It judges the path that the router sees, because dot segments can lead to any other route. */
+/**
+ * Whether a request only registers something with this agent. The path is normalised as the router does it, because a
+ * path with ".." could start like a registration and lead to any other route.
+ */
 function isRegistration(target: string): boolean {
   try {
     return REGISTRATION.test(canonicalTarget(target, true));
@@ -24,11 +27,14 @@ function isRegistration(target: string): boolean {
   }
 }
 
-/** True if a fresh start can only lose what arrives over HTTP, or from other members. */
+/**
+ * Whether an agent is such a server: it looks for a group, has no data directory, and has no gateway port. A fresh
+ * start can then only lose what arrived over HTTP or from other members, and `LateCluster` watches both.
+ */
 export const mayStartAfresh = (config: AgentConfig): boolean =>
   looksForGroup(config) && config.server && config.dataDir === "" && config.ports.gateway <= 0;
 
-/** Watches the addresses, and the requests that the agent gets. */
+/** Watches for an agent to appear at the addresses of `retry_join`, and notes whether this agent has taken a write. */
 export class LateCluster {
   #hasData = false;
 

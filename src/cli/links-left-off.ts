@@ -11,7 +11,7 @@ const LINES: Readonly<Record<OutsideLink["Kind"], (link: OutsideLink) => string>
   agents: () => "the client agents in the catalog. Their services keep the last status that they had.",
 };
 
-/** No lines if there are no links. */
+/** The lines that list these connections for the operator. Empty if the restored data names none. */
 export function linksLeftOff(links: readonly OutsideLink[]): string[] {
   // A newer server may know further kinds.
   const lines = links.map((link) => `  ${printableLine(LINES[link.Kind]?.(link) ?? `${link.Kind} ${link.Name}`)}`);

@@ -39,7 +39,10 @@ export function operandsFault(
   return /\b(?:DATA|PAYLOAD)\b/.test(operands) ? `${fault}. Text with spaces needs quotes.` : fault;
 }
 
-/** Moves the flags in front of the operands. If a flag is invalid, so is the result. */
+/**
+ * Moves the flags in front of the operands, for commands that take flags anywhere. If a flag is invalid, it returns
+ * words that include it, so that parsing them reports the error.
+ */
 export function flagsFirst(specs: readonly FlagSpec[], words: readonly string[]): readonly string[] {
   const flags: string[] = [];
   const operands: string[] = [];

@@ -10,7 +10,7 @@ export interface WorkProgress {
   readonly isUpperBound?: boolean;
 }
 
-/** Quicker work shows nothing. */
+/** The line appears only after this long, so quick work shows none. */
 const DELAY_MS = 1000;
 const REDRAW_MS = 250;
 /** The rate is the average over this time, so it falls to 0 when nothing moves. */

@@ -2,7 +2,8 @@
 import { type AgentConnection, tokenOf } from "./agent-address-and-token.ts";
 
 /**
- * Like the client, it repeats a refused request if the token has been rotated meanwhile.
+ * Sends the request with the command's token. Like the client, it repeats it after a 403 if the token has been rotated
+ * meanwhile.
  * @param target the path and the query
  */
 export async function rawRequest(agent: AgentConnection, target: string, init: RequestInit): Promise<Response> {

@@ -19,7 +19,8 @@ import { during, PayloadTransfer } from "./transfer.ts";
 export type Protection = "protected" | "open" | ClientError;
 
 /**
- * Finds that out with the dry run of an empty snapshot, so that no large file goes to a version that cannot answer.
+ * Asks the datacenter whether it has tokens in force. It does so with the dry run of an empty snapshot, so that no
+ * large file is sent to an agent that has no dry runs, such as Consul.
  * @throws CliError if `-access` is set, and would be ignored.
  */
 export async function protectionOf(call: Invocation, { snapshot }: CommandClient): Promise<Protection> {
@@ -59,7 +60,10 @@ export async function previewAccess(
   return Access;
 }
 
-/** Restores a file by the route that the datacenter has. @throws ClientError */
+/**
+ * Restores a file. It uses Proconsul's route, which takes -access and -force, if the datacenter has tokens in force, or
+ * has none and -force is set. Otherwise it uses Consul's plain route. @throws ClientError
+ */
 export async function restoreFile(
   call: Invocation,
   { snapshot, transport }: CommandClient,

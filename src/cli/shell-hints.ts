@@ -1,5 +1,6 @@
-// Hints are written for sh, and this rewrites them for Windows. A program cannot tell there whether it was typed in cmd
-// or in PowerShell, since npm starts it through either. So a hint fits both, or is given once for each.
+// A hint is a command line that a message or a help text tells the user to run. Hints are written for sh, and this file
+// rewrites them for Windows. There, a program cannot tell whether it was typed in cmd or in PowerShell, since npm
+// starts it through either. So a hint fits both, or is given once for each.
 import { isOnWindows } from "../util/system-shell.ts";
 import type { CliIo } from "./io.ts";
 
@@ -7,7 +8,7 @@ import type { CliIo } from "./io.ts";
 const WORD = /(?:[\w./:=,@+-]|'[^'"]*'|"[^"$`\\]*"|\\'|<\w[\w .]*>)+/g;
 const PLAIN = /^(?:[\w./:=\\-]|<\w[\w .]*>)+$/;
 
-/** Git for Windows brings its own sh. */
+/** Whether the user types in cmd or PowerShell. Git for Windows brings its own sh, which sets MSYSTEM. */
 export const hasWindowsShell = (env: CliIo["env"]): boolean => isOnWindows(env) && !env.MSYSTEM;
 
 /** Returns the lines that tell the user to run `command`. One that Windows has no words for is marked as sh's. */
@@ -20,7 +21,7 @@ export function hintLines(env: CliIo["env"], command: string): string[] {
   return powerShell === cmd ? [cmd] : [`In PowerShell: ${powerShell}`, `In cmd: ${cmd}`];
 }
 
-/** The same as one text, whose lines are indented. */
+/** The lines of `hintLines` as one indented text. */
 export const hint = (env: CliIo["env"], command: string): string => `  ${hintLines(env, command).join("\n  ")}`;
 
 /** Rewrites the examples in a command's help. */

@@ -89,7 +89,7 @@ export function restoreErrorText(error: unknown): string {
   );
 }
 
-/** Warns about what a conversion left out. */
+/** Warns about the records that were left out when a snapshot was converted, as from Consul's format. */
 export function warnLeftOut(call: Invocation, leftOut: readonly LeftOut[]): void {
   if (leftOut.length > 0) call.warn(["Left out:", ...leftOutLines(leftOut)].join("\n  "));
 }
@@ -109,7 +109,10 @@ async function readTar(input: ReadableStream<Uint8Array>): Promise<SnapshotMeta>
   }
 }
 
-/** How many URLs a snapshot file has for the servers to check. It never holds the whole state. */
+/**
+ * Counts the services in a snapshot file that were registered as URLs, which the servers will call to check them after
+ * a restore. It reads the state in slices, and never holds all of it.
+ */
 export async function urlsIn(file: Uint8Array): Promise<number> {
   const { isConsul, state } = await openSnapshotFile(file);
   if (isConsul) return 0;
@@ -121,6 +124,6 @@ export async function urlsIn(file: Uint8Array): Promise<number> {
   return ids.size;
 }
 
-/** What a restore does with a snapshot's URLs. */
+/** The notice that a restore makes the datacenter call the URLs that `urlsIn` has counted. */
 export const urlsText = (count: number): string =>
   `Registered URLs that this datacenter will call, with their checks' headers: ${count}.`;

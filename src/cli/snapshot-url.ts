@@ -1,4 +1,5 @@
-// Stores snapshots at a URL: an object store, Redis or a web server. The last path segment is the snapshot's name.
+// Reads and writes snapshot files at a URL instead of a local path: in an object store, Redis or a web server. The
+// names here call such a URL a "place". Its last path segment is the snapshot's name.
 import type { ClientStorage } from "../client/replica/storage.ts";
 import { hidePasswords } from "../util/secrets.ts";
 import { concat, equal } from "../util/bytes.ts";

@@ -12,6 +12,7 @@ const RETRY_MS = 50;
  * a read for a second too.
  */
 const HUNG_MS = 10_000;
+/** Its end is appended to a text, to test whether that text is the start of a UUID. */
 const ANY_UUID = "00000000-0000-0000-0000-000000000000";
 const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
@@ -20,7 +21,10 @@ export class TokenFile {
   readonly #io: CliIo;
   readonly #path: string;
   #token: string | undefined;
-  /** True while the token is not the file's present one. Requests then no longer wait for the file to get one. */
+  /**
+   * True while `#token` stands in for a token that the file does not give at present. Requests then do not wait for the
+   * file to get one.
+   */
   #isFallback: boolean;
   /** True while a read has taken longer than requests wait. */
   #isStuck = false;
@@ -55,7 +59,10 @@ export class TokenFile {
     return this.#token;
   }
 
-  /** @param fault is null if no read has ended */
+  /**
+   * Gives up on the file for this request, keeps the last token, and warns once.
+   * @param fault why the file gave no token, or null if no read has ended
+   */
   #fallBack(fault: string | null): void {
     const isNews = !this.#isFallback;
     const warn = (what: string): void => {

@@ -10,6 +10,7 @@ import { CliError } from "./cli-error.ts";
 import type { CliIo, Sent } from "./io.ts";
 import { type WorkProgress, showProgress, sizeText, timeText } from "./progress.ts";
 
+/** How often a timer "looks" at the transfer, to see whether it has moved or stalled. */
 const LOOK_MS = 250;
 /** A longer gap between two looks means that this process was suspended, which is not the agent's silence. */
 const GAP_MS_MAX = 2000;
@@ -38,11 +39,17 @@ export class PayloadTransfer {
   #request = new AbortController();
   #upload: { readonly size: number; readonly look: (() => Promise<Sent>) | undefined; sent: Sent } | null = null;
   #isLooking = false;
-  /** Null while the command does not wait for the agent, as behind a slow reader of its output. */
+  /**
+   * Rejects the pending wait for the agent. Null while the command does not wait for the agent, as when a slow reader
+   * of its output holds it up.
+   */
   #fail: ((error: Error) => void) | null = null;
   #lookedMs: number;
+  /** The time since bytes last moved. */
   #stillMs = 0;
+  /** The time spent waiting since the agent's last sign of life: bytes that moved, or an answer to a ping. */
   #silentMs = 0;
+  /** The time spent waiting since the last ping, or since bytes last moved. */
   #unpingedMs = 0;
 
   /** @param label says what the command does, such as "Saving the snapshot" */
@@ -96,14 +103,15 @@ export class PayloadTransfer {
     return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
   }
 
-  /** Erases the line. It may be called twice. */
+  /** Stops watching, and erases the progress line. It may be called twice. */
   end(): void {
     for (const stop of this.#stops.splice(0)) stop();
     this.#pings.abort();
   }
 
   get #agent(): string {
-    // A list's base names all its addresses. Each may hold a user and a password.
+    // If -http-addr is a list, `base` has all its addresses. Each may hold a user and a password, so only the hosts are
+    // shown.
     const urls = this.#transport.identity({}).base.split(/,(?=https?:\/\/)/);
     return `the agent at ${urls.map((url) => new URL(url).host).join(" or ")}`;
   }

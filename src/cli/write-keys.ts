@@ -1,5 +1,6 @@
-// Writes many keys in order. A transaction saves a request and a sync for each key. Whatever it fails to write is sent
-// again in plain puts, which work where transactions do not, and stop at the very key that is refused.
+// Writes many keys in order, for `kv import`. It batches them in transactions, which saves a request and a disk sync
+// for each key. If a transaction is too large, the batches are halved. After any other failure, the keys are sent again
+// in plain puts, which work where transactions do not, and stop at the very key that is refused.
 import type { CommandClient } from "../client/command-client.ts";
 import { MAY_HAVE_HAPPENED } from "../client/exchange.ts";
 import { ttlText } from "../client/kv/verbs.ts";
@@ -21,12 +22,17 @@ export interface NewKey {
 /** Within the default limits of a transaction in every Consul, also as base64. */
 const BATCH_KEYS = 64;
 const BATCH_BYTES = 256 * 1024;
-/** No TTL is shorter. */
+/** The shortest TTL that a key can have. A key with less time left counts as expired. */
 const TTL_MS_MIN = 1000;
-/** A key that a URL would change or that agents may refuse. A transaction would take it literally. */
+/**
+ * A key that a URL would change, or that agents may refuse. A transaction would take it literally, so it is always
+ * written with a plain put.
+ */
 const ODD_KEY = /^$|^[/ ]| $|\/\/|(?:^|\/)\.\.?(?:\/|$)|[\p{Cc}\p{Cs}]/u;
 
-/** Keys count too, so that empty values show progress. */
+/**
+ * The size of some entries, for the progress line and for batches. Names count too, so that empty values show progress.
+ */
 export const bytesOf = (keys: readonly NewKey[]): number =>
   keys.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 
@@ -143,7 +149,10 @@ function operationOf({ key, flags, value, expiresAt }: NewKey, nowMs: number): T
   return { KV: { Verb: "set-expiring", ...fields, TTL: ttlText(expiresAt - nowMs) } };
 }
 
-/** Any other error comes from a reply that reports success, but cannot be read. */
+/**
+ * Whether a failed write may have been applied. An error that is neither a ClientError nor a CliError comes from a
+ * reply that reports success but cannot be read, so it counts as yes.
+ */
 function mayHaveHappened(error: unknown): boolean {
   if (error instanceof ClientError) return error.mayHaveHappened === true;
   return !(error instanceof CliError) || error.message.endsWith(MAY_HAVE_HAPPENED);
