@@ -71,7 +71,8 @@ export function agentAdminArea(transport: Transport): Required<AgentAdminArea> {
     members: (options) => transport.read("agent/members", options, { wan: options?.wan, segment: options?.segment }),
     maintenance: (enable, reason, options) => put("maintenance", options, { enable: String(enable), reason }),
     async maintenanceAt(node, enable, { serviceId, reason, ...options } = {}) {
-      // Consul ignores `node`, and would change its own mode. To detect it, first send an empty one, which we refuse.
+      // Consul ignores `node`, and would put its own node into maintenance. So first send a request with an empty
+      // `node` and no `enable`: only Proconsul refuses it with "Missing node name".
       const probe = await transport.ask({
         method: "PUT",
         path: "agent/maintenance",

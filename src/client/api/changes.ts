@@ -17,6 +17,7 @@ export interface WatchMessage<T = unknown> {
   Of?: string;
   Index?: number;
   Part?: number;
+  /** True if further messages follow with the rest of these rows. */
   More?: boolean;
   Changes?: { Op: "put" | "delete"; Key: string; Index: number; Value?: T }[];
   /** Set in the journal's `state` message. The state includes every matching row after this point. */
@@ -76,7 +77,10 @@ export function changesArea(transport: Transport): ChangesArea {
   };
 }
 
-/** The transports that ask for no compression, because a proxy that treats streams as text has damaged a frame. */
+/**
+ * The transports on which a compressed message has arrived damaged, as happens behind a proxy that treats streams as
+ * text. Their later streams ask for no compression.
+ */
 const needsText = /* @__PURE__ */ new WeakSet<Transport>();
 
 /** Goes on from the last ID when the agent ends the stream cleanly, or the client has left its address. */
@@ -148,9 +152,11 @@ async function* stream<T>(
     // An error means that the connection is already closed.
     reader?.cancel().catch(() => {});
   }
+  // Only reached if compressed data was damaged before the first message. Start again without compression.
   yield* stream(transport, path, query, options, isBrief);
 }
 
+/** Collects the rows of a watch's first state, which may span several messages, and then ends the stream. */
 async function stateOf<T>(messages: AsyncIterable<WatchMessage<T>>, options: ReadOptions = {}): Promise<T[]> {
   const rows: T[] = [];
   for await (const { Changes = [], More } of messages) {
