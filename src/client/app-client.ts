@@ -134,8 +134,9 @@ export function createClient(options: ClientOptions<TokenSource> = {}): Client {
 }
 
 /**
- * Builds a client around a `discover`. A bundle then holds only the one that its client uses.
- * @param reader makes the reads of replicas
+ * Builds a client with the given implementation of `discover`. The plain client and the routing client each pass their
+ * own, so a bundle holds only the one that it uses.
+ * @param reader the transport through which replicas read
  * @param closing closes what `find` keeps in a feed
  */
 export function clientWith<D extends Discovery>(
@@ -147,7 +148,8 @@ export function clientWith<D extends Discovery>(
   const failover = failoverOf(options);
   const transport = new Transport(options, queueOf(options), failover, keysOf(options));
   const clock: Clock = withDefaults(systemClock, options.clock);
-  // Tests set their own wall clock to a key's deadline, and expect nothing else to age.
+  // With the real monotonic clock, count the time that the machine was suspended. A test may set its own wall clock
+  // forward to a key's deadline, and expects nothing else to age.
   if (clock.now === systemClock.now) clock.now = countingSuspends(clock);
   const { waitUntil, network } = options;
   if (network !== undefined && typeof network !== "function" && typeof network?.fetch !== "function")
@@ -184,7 +186,8 @@ export function clientWith<D extends Discovery>(
       const running = {
         close() {
           closed.abort();
-          // The function itself may be the caller, and would wait for ever.
+          // `work` itself may have called `close`, and would then wait for its own end for ever. So the wait is
+          // limited.
           return within(clock.sleep, CLOSE_MS, null, () => done).catch(() => {});
         },
       };
@@ -214,7 +217,10 @@ export function clientWith<D extends Discovery>(
   return client;
 }
 
-/** Such as "main.ts, pid 4242", where the runtime has processes. Deno gives both without a permission. */
+/**
+ * The default name of a lock's session, such as "main.ts, pid 4242", where the runtime has processes. Deno gives both
+ * without a permission.
+ */
 function programName(): string | undefined {
   const { argv, pid } =
     (!isEdgeRuntime() && (globalThis as { process?: { argv?: string[]; pid?: number } }).process) || {};

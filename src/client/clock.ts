@@ -16,7 +16,7 @@ export interface Clock {
   random(): number;
 }
 
-/** The runtime's own, which fake timers replace. */
+/** `setTimeout` as it was when this module loaded, before a test's fake timers could replace it. */
 export const firstSetTimeout: typeof setTimeout = /* @__PURE__ */ (() => globalThis.setTimeout)();
 
 /** Calls `listener` when the signal aborts, or at once if it has. Stops listening when `until` aborts. */
@@ -25,7 +25,7 @@ export function onAbort(signal: AbortSignal | null | undefined, listener: () => 
   else signal?.addEventListener("abort", listener, { signal: until });
 }
 
-/** A `Sleep` that shows its timer to `started`. */
+/** A `Sleep` on `setTimeout`. It passes the timer to `started`, which can then unref it. */
 export const timerSleep = (ms: number, signal?: AbortSignal, started?: (timer: unknown) => void): Promise<void> =>
   new Promise((resolve) => {
     const done = (): void => {

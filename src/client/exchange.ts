@@ -1,4 +1,6 @@
-// One request on its way: its token, its turn in the queue, its limit on silence and its reply.
+// Sends one request to the agent and receives its reply. It gets the token, waits in the queue for a free connection,
+// and follows the redirects that are safe. There is no fixed timeout: the request fails when nothing has arrived for
+// too long, which is its limit on silence.
 import { type callFetch, type ClientFetch, isStream, reason, wasUnsent } from "./call-fetch.ts";
 import { isBytes } from "./json.ts";
 import { type Attempt, type Carried, isFull, type Queued, type Ready, type Received } from "./received.ts";
@@ -49,7 +51,11 @@ export class Exchange {
   readonly #silence: SilenceLimit;
   readonly #queued: Queued | undefined;
   readonly #streams: ((response: Response) => boolean) | undefined;
-  /** Kept only if the client has headers, which a program may change for each call. A long queue would hold many. */
+  /**
+   * The request's headers as they were at the call. They are kept only if the client has headers of its own, which a
+   * program may change for each call. Otherwise they are built when the request is sent, because a long queue would
+   * hold many.
+   */
   #kept: Headers | undefined;
   #stage: "getting-token" | "unsent" | "sent" = "unsent";
   #carried: Carried | undefined;
@@ -138,6 +144,7 @@ export class Exchange {
     const init = {
       method,
       headers: this.#kept ?? this.#headers(token),
+      // The agent may add up to a sixteenth to a blocking query's wait, as jitter.
       body: silence.send(this.#body, blocks ? (waitMsOf(url) * 17) / 16 : 0) as BodyInit,
       // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
       // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
@@ -150,6 +157,7 @@ export class Exchange {
     this.#stage = "sent";
     this.#carried = carry?.({ url, init, mayStream: !!this.#streams, send: this.#oneOfSeveral.bind(this) });
     const reply = await (this.#carried?.reply ?? this.#fetch(url, init, silence, options.onProgress));
+    // An agent with too many connections refuses before it reads the request, so nothing was written.
     if (isFull(reply)) this.#stage = "unsent";
     silence.restart(Infinity);
     return reply;

@@ -1,5 +1,6 @@
-// The connections of a whole process to one agent, which allows 200 from one machine. Each kind of work has a lane of
-// its own, so that no kind waits behind another.
+// An agent allows 200 connections from one machine, so all clients in a process share one budget of connections to it.
+// The budget is split into lanes. A lane is a number of connections for one kind of work, with a queue of its own, so
+// that no kind waits behind another.
 import { LOOPBACK } from "../call-fetch.ts";
 import type { Clock, Sleep } from "../clock.ts";
 import { isEdgeRuntime, systemClock, TimeoutError } from "../clock.ts";
@@ -16,12 +17,16 @@ import {
 import { RequestLane } from "./lane.ts";
 
 /**
- * The kinds of work. Background work is what replicas and locks send. Renewals keep or end a session or a registration.
- * Polls stand in for a stream or a blocking query.
+ * The kinds of work. "calls" are the program's own requests, and "blocking" its blocking queries. Background work is
+ * what replicas and locks send. Renewals keep or end a session or a registration. Polls stand in for a stream or a
+ * blocking query.
  */
 export type LaneName = keyof typeof LANE_SIZES;
 
-/** Marks a request as the client's own. A watch's stream or blocking query has a connection "reserved" already. */
+/**
+ * Marks a request that the client sends by itself, and not for a call of the program, with its lane. "reserved" means
+ * no lane: a watch's stream or blocking query has been counted with `reserve` already.
+ */
 export interface InLane {
   lane?: LaneName | "reserved";
 }
@@ -35,7 +40,9 @@ export type Reserve = (most: number) => (() => void) | undefined;
 /** What all clients of one agent share. */
 export class ConnectionBudget {
   readonly now: () => number;
-  /** Grows while the agent works through a queue of the client's own requests. */
+  /**
+   * Counts the answers to the client's own requests while others of them wait. A change shows that their queue moves.
+   */
   progress = 0;
   /** When the agent last refused a connection because it was full. */
   fullAt: number | undefined;

@@ -1,5 +1,10 @@
-// A lane is a number of connections for one kind of work, and the queue of the requests that wait for one. It has a
-// line for each answerer, which is the party that must answer, such as the leader or any server. It has no timer.
+// A lane limits how many connections to the agent one kind of work may use, and queues the requests that wait for one.
+// A request's place in it is a `Turn`.
+//
+// An outage may stop some requests and not others: without a leader, writes hang but stale reads work. So the lane
+// keeps a separate line of requests for each answerer, which is the party that must answer, such as the leader or any
+// server. A line has stalled if its running requests have had no answer for a while. The lane has no timer: waiting
+// requests call `advance`.
 import type { Received } from "../received.ts";
 import { OVERTAKES_MAX } from "../retries-and-timeouts.ts";
 import { type Answerer, AnswererLine, type Turn } from "./line.ts";
@@ -83,7 +88,10 @@ export class RequestLane {
     for (const line of this.#lines.values()) line.noteIfIdle();
   }
 
-  /** When an answer last brought this waiting request nearer to its own. It tells a long queue from an outage. */
+  /**
+   * When the queue last moved for this waiting request: the time of the lane's last answer, or of its own line's if
+   * that has stalled. The caller uses it to tell a long queue from an outage.
+   */
   advancedAt({ line }: Turn): number {
     if (line.isStalled(this.#now())) return line.answeredAt;
     return Math.max(...Array.from(this.#lines.values(), ({ answeredAt }) => answeredAt));

@@ -1,5 +1,6 @@
-// A line holds the requests of one lane that need the same party's answer: those that run, and those that wait. If the
-// leader is lost, writes stall but stale reads do not. Separate lines let the lane tell the two apart.
+// A lane (lane.ts) limits the connections to the agent for one kind of work. A line holds those of its requests that
+// need the same party's answer: those that run, and those that wait. If the leader is lost, writes stall but stale
+// reads do not. Separate lines let the lane tell the two apart.
 import type { Received } from "../received.ts";
 import { STALL_MS } from "../retries-and-timeouts.ts";
 
@@ -22,13 +23,13 @@ export interface Turn {
   startNumber?: number;
   /** Called when it leaves the queue. */
   wake?: () => void;
-  /** What it got in place of a connection, if it was turned away. */
+  /** Another request's "no leader" reply, if the lane has failed this one with it instead of sending it. */
   refusal?: Received;
   older?: Turn;
   newer?: Turn;
 }
 
-/** Knows whether its answerer still answers. */
+/** The running and the waiting requests for one answerer. It tracks whether that party still answers. */
 export class AnswererLine {
   /** When each running request began, the oldest first. */
   readonly running: Map<Turn, number> = new Map();
@@ -71,7 +72,10 @@ export class AnswererLine {
     }
   }
 
-  /** Call it after the free connections are given out. Handing one over is no break. */
+  /**
+   * Resets the time from which a stall is measured, if nothing runs. Call it only after the free connections are given
+   * out, so that passing a connection to the next request does not count as idle time.
+   */
   noteIfIdle(): void {
     if (!this.running.size) this.#busySince = undefined;
   }

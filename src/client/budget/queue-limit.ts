@@ -1,4 +1,5 @@
-// How long a queue may grow. A program with a small heap must get the refusal before it runs out of memory.
+// Limits how many requests may wait for a connection to the agent. Each one takes memory, so the limit depends on the
+// heap: a program with a small heap must have a call refused before it runs out of memory.
 import { HEAP_BYTES_PER_CALL, QUEUE_MAX, QUEUE_STEP } from "../retries-and-timeouts.ts";
 
 interface V8 {
@@ -9,7 +10,10 @@ interface V8 {
 /** V8 lets its young generation grow to this size. */
 const YOUNG_BYTES_MAX = 192 * 2 ** 20;
 
-/** Whether a queue of this length takes no further request. It grows in steps, because asking V8 takes time. */
+/**
+ * Whether a queue of this length takes no further request. Asking V8 for the heap's size takes time, so that is done
+ * only when the length is a multiple of `QUEUE_STEP`.
+ */
 export function isQueueFull(length: number): boolean {
   if (length >= QUEUE_MAX) return true;
   return length > 0 && length % QUEUE_STEP === 0 && length * HEAP_BYTES_PER_CALL > lastingBytes();

@@ -1,4 +1,6 @@
-// Chooses the lane for each request of a client.
+// A process shares a limited number of connections to its agent (budget.ts). They are split into lanes, one for each
+// kind of work, each with its own queue. This file chooses the lane for each request, and works out who must answer it,
+// so that requests which hang without a leader do not hold up the others.
 import { isStream } from "../call-fetch.ts";
 import type { Clock } from "../clock.ts";
 import { identityOf, processWide, type Sharer } from "../process-wide.ts";
@@ -16,6 +18,7 @@ const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 const FOR_AGENT = /^(agent\/|event\/list$)/;
 const FOR_ANY_SERVER = /^(status\/|(catalog|coordinate)\/datacenters$)/;
 const WRITING_VERB = /"Verb"\s*:\s*"(?!get|check-)/i;
+/** The routes whose requests may go on to the primary datacenter. */
 const FOR_PRIMARY = /^(acl|config|connect\/intentions)\b/;
 
 /** Returns the queue of a client with these options. It throws ClientError if `concurrency` is invalid. */
@@ -72,8 +75,9 @@ export function answererOf({
 }
 
 /**
- * A program's `fetch` may wait for another client's call, so it needs lanes of its own. They are found by its source,
- * because a handler or a hot reload makes a new function each time.
+ * Returns a number for the client's own `fetch`, or 0 if it has none. Such a function may itself wait for another
+ * client's call, which must not queue behind it, so each number gets lanes of its own. Functions are told apart by
+ * their source text, because a handler or a hot reload makes a new function each time.
  */
 function fetchKindOf(client: Sharer): number {
   const { fetch } = client;

@@ -1,4 +1,6 @@
-// Takes one request through its process's budget: it waits for its turn, and for an agent that is full.
+// Sends one request within the process's limit on connections to its agent (budget.ts). The request waits for its turn
+// in a lane, which is the queue for one kind of work. It is also repeated while the agent is full, which means that it
+// refuses further connections from this machine with 429.
 import { backoffMs, type Sleep, startTimer, TimeoutError, timerSleep } from "../clock.ts";
 import { type Attempt, isFull, type Queued, type Received } from "../received.ts";
 import { isOutage, lacksLeader } from "../outage.ts";
@@ -43,7 +45,7 @@ type Place = readonly [RequestLane, Turn];
 /** One request's turns. */
 export class QueuedRequest implements Queued {
   readonly #how: Queueing;
-  /** A blocking query has a second one while it polls. */
+  /** The turns that the request holds. Usually one, but a blocking query has a second while it polls. */
   #places: readonly Place[] = [];
   #isOver = false;
 
@@ -105,7 +107,8 @@ export class QueuedRequest implements Queued {
    */
   async #block(url: string, waitMs: number, attempt: Attempt): Promise<Received> {
     const { budget } = this.#how;
-    // These are meant to go unanswered, so their silence says nothing about who answers. They all share one line.
+    // Blocking queries are meant to go unanswered for long, so their silence is no sign of an outage. They need not be
+    // kept apart by who answers them, and all share one line.
     const [lane, turn] = this.#join("blocking", "leader", false);
     const endsAt = budget.now() + waitMs;
     const leftMs = (): number => Math.max(0, endsAt - budget.now());
@@ -168,7 +171,7 @@ export class QueuedRequest implements Queued {
   }
 }
 
-/** Read now, because a program's tests may replace it later. */
+/** Read when the module loads, because a program's tests may replace it with a fake later. */
 const { setImmediate } = globalThis as { setImmediate?: (task: () => void) => void };
 
 /**

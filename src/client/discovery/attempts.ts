@@ -1,4 +1,6 @@
-// Sends one request to the instances of a pool, until one answers or it may not be sent again.
+// Sends one request of an app to a service, trying one instance after another until one answers or the request may not
+// be sent again. A pool here is the service's instances, with what earlier calls have shown about them
+// (instance-pool.ts).
 import type { Clock } from "../clock.ts";
 import { either, TimeoutError, within } from "../clock.ts";
 import type { Instance } from "./instance.ts";
@@ -32,9 +34,9 @@ const NOT_SENT =
 const MAYBE_SENT = /connection lost|failed to fetch|load failed|NetworkError/i;
 /** The codes of Workers VPC: https://developers.cloudflare.com/workers-vpc/reference/troubleshooting/ */
 const VPC_CODE = /ProxyError: (\w+)/;
-/** Those that, by their descriptions, come before the request. */
+/** The Workers VPC codes that, by their descriptions, occur before the request is sent. */
 const VPC_NOT_SENT = /^(connection_(refused|timeout)$|destination_ip_|dns_|tls_certificate_error$)/;
-/** Those that say that the instance is gone, but not since when. */
+/** The codes that say that the instance is gone, but not whether it got the request first. */
 const VPC_MAYBE_SENT = /^(connection_terminated$|destination_)/;
 
 /** True for the statuses of a gateway that failed, and for every error. */
@@ -84,6 +86,7 @@ export async function sendToPool(
     if (pool.instances().length) instances = pool.instances();
     return rules.choose(pool, instances, pool.avoided(visit, pool.has(visit, true)));
   };
+  // Each request earns a fraction of a retry, so that retries stay a small share of all requests.
   pool.budget = Math.min(BUDGET_MAX, pool.budget + BUDGET_SHARE);
   // This request may have only one attempt, so it must not spend that on an instance that is down.
   if (!visit.survives("broken") && !pool.has(visit, true) && !pool.feed.isAway())
@@ -127,7 +130,8 @@ export async function sendToPool(
     const mayGoOn = (limit: number): boolean =>
       attempt < Math.min(limit, retries ?? limit) && now() < end && !(isLate && waitMs < attemptMs);
     let next: Instance | undefined;
-    // Passing over an unreachable instance is no retry, unless a route counts it as one.
+    // Moving on from an unreachable instance has a limit of its own, and spends no retry budget. If a mesh route sets a
+    // number of retries, it is treated as a retry below, unless no good instance is left in the pool.
     if (isUnreachable && visit.survives(failure) && mayGoOn(PASSED_OVER_MAX)) {
       const isLast = !pool.has(visit, true);
       if (isLast || (attempt && !pool.feed.isAway())) pool = await rules.moveOn(pool, end - now());

@@ -1,5 +1,7 @@
-// The instances of one service, or of one target of a route, and what calls have shown about them. The catalog learns
-// of a dead instance only after seconds, and right after an outage it may list no instance though all are alive.
+// A pool here is the instances of one service, or of one target of a mesh route, with what calls have shown about them.
+// The catalog's list alone is not enough. It learns of a dead instance only after seconds, so the pool marks an
+// unreachable instance as down at once. And right after an outage it may list no instance though all are alive, so the
+// pool then keeps the former list for a while.
 import type { Balancer, BalancerOptions } from "./balancer.ts";
 import { balancer } from "./balancer.ts";
 import type { Clock } from "../clock.ts";
@@ -88,10 +90,12 @@ function newPool(
 ): Pool {
   const { now } = clock;
   let listed: readonly Instance[] = [];
+  /** The last list that was not empty. It stands in for an empty one until `formerUntil`. */
   let former = listed;
   let formerUntil = -Infinity;
   /** The unreachable instances by their place: when each first failed, when it was last tried, and how it failed. */
   const down = new Map<string, [since: number, at: number, failure: Failure]>();
+  /** When an instance last went down. */
   let lostAt = -Infinity;
   /** Made by the first call that finds no instance, and dropped when there is one again. */
   let explain: Explain | undefined;
@@ -99,7 +103,11 @@ function newPool(
   let forbidden = new Set<string>();
 
   const instances = (): readonly Instance[] => (listed.length || now() > formerUntil ? listed : former);
-  /** After a pause, a request's first attempt finds out whether the instance is back. */
+  /**
+   * Whether a request should avoid this instance because it was unreachable. After a pause, a request's first attempt
+   * may try it again, to find out whether it is back. The pause grows with the time that it has been down. For a
+   * request that could not go on to another instance after such a failure, it is `DOWN_RISKY_MS`.
+   */
   const isDown = (place: string, visit: Visit): boolean => {
     const mark = down.get(place);
     if (!mark) return false;
@@ -137,7 +145,7 @@ function newPool(
     begin(instance) {
       const place = placeOf(instance);
       const mark = down.get(place);
-      // One request at a time finds out.
+      // This attempt tests whether a down instance is back. Restart the pause, so that other requests keep away.
       if (mark) mark[1] = now();
       return (failure) => {
         if (failure) down.set(place, [down.get(place)?.[0] ?? (lostAt = now()), now(), failure]);

@@ -1,5 +1,7 @@
-// Finds out why a service has no instance to call. A pool reads only the healthy instances that it wants, so this takes
-// requests of its own. They are made only after a call has failed, and the calls of the next seconds share the answer.
+// Finds out why a service has no instance to call, for the error message. Discovery reads only the healthy instances
+// that match its options, so an empty list does not show the cause, and this takes requests of its own. They are made
+// only after a call has failed, and the calls of the next seconds share the answer. A pool is the client's list of one
+// service's instances.
 import type { Clock } from "../clock.ts";
 import { within } from "../clock.ts";
 import type { ReplicaFeedCore } from "../replica/feed.ts";
@@ -79,7 +81,7 @@ export function explainer(
     const [wanted] = filter || nodeMeta ? await list({ filter, nodeMeta }) : [tagged];
     if (!wanted.length) return ["filtered", ": none matches the filter"];
     const failing = wanted.map(({ Checks }) => Checks.find(({ Status }) => Status !== "passing"));
-    // Otherwise one has just recovered.
+    // If an instance has no failing check, it has just recovered, and there is no cause to name.
     return failing.every(Boolean)
       ? ["unhealthy", `: all have a failing check, such as ${JSON.stringify(failing[0]!.Name.slice(0, 100))}`]
       : UNKNOWN;

@@ -1,5 +1,6 @@
-// Decides which calls the client's `network` carries. Whoever may register an instance chooses its address, and a
-// tunnel may reach the loopback and the cloud metadata of its own machine.
+// A client may have a `network`, such as a Workers VPC tunnel, for its calls to instances at private addresses. This
+// decides which addresses it may carry. Whoever may register an instance chooses its address, and could point it at the
+// loopback or the cloud metadata service of the tunnel's own machine. So those are forbidden.
 import type { callFetch } from "../call-fetch.ts";
 import { following } from "../redirects.ts";
 

@@ -20,7 +20,9 @@ export interface ServiceRequest extends RequestInit {
 
 /** Any other string is a path, such as "//x" or "users:search". */
 const ABSOLUTE = /^[a-z][a-z\d+.-]*:\/\//i;
-/** In a request that a server has received, these are about that connection. */
+/**
+ * Headers that are dropped when an app passes on a request that it has received, because they describe that connection.
+ */
 const RECEIVED = ["host", "content-length", "transfer-encoding", "connection", "keep-alive", "expect"];
 
 /** Returns a `fetch` around `send`, whose path begins with a slash. */

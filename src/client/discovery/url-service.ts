@@ -22,10 +22,10 @@ export interface UrlServiceOptions
 export type SendUrl = (service: ServiceRegistration, options: RequestOptions) => Promise<unknown>;
 
 /**
- * Sends it to the agent, which asks the servers to check the URL, and warns if it must do so itself. Consul ignores
- * `prefer-servers`.
- * @param hasOthers whether the client has `addresses`. A request under "agent/" goes only to the first of them, so it
- * first tries a route of the catalog, which any of them can take.
+ * Returns a function that sends a URL's registration to the agent. The agent asks the servers to check the URL, and
+ * warns if it must do so itself. Consul ignores `prefer-servers`.
+ * @param hasOthers whether the client has `addresses`. A request under "agent/" goes only to the first of them, so the
+ * function first tries a route of the catalog, which any of them can take.
  */
 export const sendUrl =
   (transport: Transport, hasOthers: boolean, more?: Query): SendUrl =>

@@ -17,9 +17,9 @@ export class Address {
   readonly keylessUntil: Map<string, number> = new Map();
   /** The cluster that it named last. */
   cluster = "";
-  /** When it got the first request since its last reply. */
+  /** Since when it has owed a reply: the time of the first request since its last reply. Undefined if there is none. */
   owesSince: number | undefined;
-  /** By the wall clock, which also runs while the machine is suspended. */
+  /** When it last replied, by the wall clock, which also runs while the machine is suspended. */
   repliedAt = 0;
   inFlight = 0;
   /** The most requests that it has had at once. The runtime may keep as many connections. */
@@ -29,9 +29,13 @@ export class Address {
     this.url = url;
   }
 
-  /** Whether a write should carry an idempotency key here. It would be in the strict form, below `/v1/once/`. */
+  /**
+   * Whether a write to this address should carry an idempotency key, by which the servers apply a repeated write only
+   * once. The key would be in the strict form, a path below `/v1/once/`.
+   */
   takesKeys(datacenter: string, nowMs: number): boolean {
-    // Consul fails its CORS preflight, and a page cannot tell that from a lost reply.
+    // An address that has named no cluster may be Consul. From a page of another origin, Consul fails the CORS
+    // preflight of such a write, and the page cannot tell that from a lost reply.
     if (!this.cluster && isCrossOrigin(this.url)) return false;
     return nowMs >= (this.keylessUntil.get(datacenter) ?? nowMs);
   }
@@ -44,9 +48,9 @@ export class AddressList {
   cluster = "";
   /** Until when it does not look again for a server that has a leader. */
   seekAt: number = -Infinity;
-  /** Whether its data ends with its servers' processes. */
+  /** Whether the pinned cluster keeps its data only in memory, so that it is gone once its servers stop. */
   #isInMemory = false;
-  /** The first failure since its last reply. Time without calls says nothing about it. */
+  /** When the pinned cluster first failed to answer since its last reply. Time without calls says nothing about it. */
   #missedSince: number | undefined;
   /** Another cluster that has answered at an address before the pinned one did, so they may share a load balancer. */
   #foreignCluster = "";
@@ -68,7 +72,8 @@ export class AddressList {
   current(): Address {
     const { all } = this;
     this.#current ??= all[Math.floor(this.#clock.random() * all.length)] ?? all[0]!;
-    // This notices the silence that no second attempt does: that of plain writes, and of calls that give up early.
+    // Leave an address that has owed a reply for too long. Usually a call's second attempt at another address notices
+    // that, but writes that cannot be repeated, and calls that give up early, make no second attempt.
     if (this.#clock.now() - (this.#current.owesSince ?? Infinity) >= OWED_MS) this.failed(this.#current);
     return this.#current;
   }
@@ -79,7 +84,7 @@ export class AddressList {
     return [...this.all.slice(at), ...this.all.slice(0, at)];
   }
 
-  /** Moves on, unless another call has done so. */
+  /** Makes the next address the current one, unless another call has left this one already. */
   failed(address: Address): void {
     if (address !== this.#current) return;
     this.#current = this.from(address)[1] ?? address;
