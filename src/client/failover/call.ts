@@ -95,7 +95,7 @@ export class FailoverCall implements Carried {
   #refusedSince: number | undefined;
   /** The last address that refused its key while it was in doubt. */
   #keyless: Address | undefined;
-  /** How many failures in a row waiting would not mend. */
+  /** The number of consecutive failures of a kind that waiting would not mend. */
   #lasting = 0;
   #failingSince: number | undefined;
   /** A later attempt would not end in time. */
@@ -377,7 +377,10 @@ export class FailoverCall implements Carried {
     this.#abandon(attempt);
   }
 
-  /** A blocking query is meant to be silent, so it relies on what other calls have found. */
+  /**
+   * Restarts a blocking query at another address once other calls have left its own. It is meant to be silent, so it
+   * cannot notice a dead address by itself.
+   */
   #move(attempt: Attempt): void {
     this.#abandon(attempt);
     this.#tried = [];
@@ -412,7 +415,7 @@ export class FailoverCall implements Carried {
     return true;
   }
 
-  /** This closes its connection, so a sweep need not look for that. */
+  /** Aborts an attempt. That closes its connection, so there is one fewer for `sweep` to check. */
   #abandon(attempt: Attempt): void {
     if (this.#forget(attempt)) attempt.address.peak--;
     attempt.over.abort();

@@ -7,8 +7,9 @@ import { DISTANT_CALLS_MAX, SWEEP_AFTER_MS } from "../retries-and-timeouts.ts";
 import type { Address } from "./address-list.ts";
 
 /**
- * A NAT forgets all connections of a frozen process, so a second attempt would only get the next dead one, and `fetch`
- * cannot ask for a new one. This occupies each with a small read. Aborting `signal` closes those that are dead.
+ * Clears dead connections out of the runtime's pool. A NAT forgets all connections of a frozen process, so a second
+ * attempt would only get the next dead one, and `fetch` cannot ask for a new one. This occupies each idle connection
+ * with a small read. Aborting `signal` then closes those that got no answer.
  */
 export function sweep(address: Address, ready: Ready, clock: Clock, signal: AbortSignal): void {
   // At the edge the connections are the platform's, and requests are rationed.

@@ -1,6 +1,7 @@
-// At the edge, requests share no lane, so each call that waits for a leader would take a connection of its own. The TLS
-// handshakes for a few seconds of a busy app's calls overload the servers that are left, and then every new call needs
-// one more. So calls beyond this window wait, and ask again.
+// Limits the calls in flight in an edge runtime, such as a Worker. Requests share no queue for connections there, so
+// each call that waits for a leader would take a connection of its own. The TLS handshakes for a few seconds of a busy
+// app's calls overload the servers that are left, and then every new call needs one more. So calls beyond this limit,
+// the window, wait and ask again.
 import { ANSWER_MS, DISTANT_CALLS_MAX } from "../retries-and-timeouts.ts";
 
 /** The calls of one kind that are in flight. This is only data, so requests can share it. */

@@ -113,7 +113,11 @@ class OneAddress {
     return reply;
   }
 
-  /** Each key in a header takes a row of its own, and protects for only a minute. */
+  /**
+   * Whether the strict form is worth trying. Each key in a header takes a row of its own in the store, and protects for
+   * only a minute. So a busy process and a long call need it, as does a page of another origin, which cannot use the
+   * header.
+   */
   #needsStrict(limitMs: number, isPage: boolean): boolean {
     return this.#isReal && (isPage || this.#honoured >= HEADER_KEYS_MAX || limitMs > BALANCER_MS);
   }

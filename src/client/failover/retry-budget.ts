@@ -2,7 +2,7 @@
 // TCP's slow start, so any number of calls get away from a fault, and an outage or an overload gets little extra load.
 import { ASK_AGAIN_MS, BUDGET_SHARE, LANE_SIZES, OWED_MS } from "../retries-and-timeouts.ts";
 
-/** This is only data, so requests at the edge can share it. */
+/** The repeats that are left. It holds no promises or timers, so the requests of a Worker can share it. */
 export class RetryBudget {
   #repeats: number = LANE_SIZES.calls;
   #earnedAt = -Infinity;

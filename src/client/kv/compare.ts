@@ -1,4 +1,5 @@
-// Compares the values that a schema gives, which need not be JSON.
+// Compares the values that a schema has parsed, so that `update` can tell what the program's function has changed. They
+// need not be JSON: a schema may return a Date or a Set.
 import { identityOf } from "../process-wide.ts";
 
 /** An object that consists of its fields. */

@@ -67,7 +67,8 @@ export function kvArea(
     entry: (key, codec) =>
       kvEntry(transport, requests, key, codec, updater, (options) => watchKey(keyPath(key), options)),
     follow<T>(key: string, codec: Codec<T>, options?: FollowOptions) {
-      // An expiring value is not kept in place of an undecodable one, because nothing would end it.
+      // If a new value cannot be decoded, the previous one stays, unless it had a TTL: nothing would then make it
+      // expire.
       let wasExpiring: string | undefined;
       const decode: Decode<WireKeyValue[], T | null> = ([entry], before, report) => {
         try {

@@ -28,7 +28,7 @@ export function treeDecoder<T>(prefix: string, codec: Codec<T>): Decode<WireKeyV
     } catch (cause) {
       // Web UIs make a folder by writing such a key.
       if (!Value && Key.endsWith("/")) return { name, entry };
-      // An expiring value is not kept in place of an undecodable one, because nothing would end it.
+      // The previous value stands in for an undecodable one, unless it had a TTL: nothing would then make it expire.
       const good = old?.entry.ExpiresAt && !old.error ? undefined : old?.good;
       return { name, entry, good, error: new Error(`${Key}: ${String(cause)}`, { cause }) };
     }

@@ -1,4 +1,4 @@
-// An entry as the agent sends it.
+// A KV entry as the agent sends it, with its value in base64, and its conversion to what the client returns.
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { Indexed } from "../../types/records.ts";
 import { serializable } from "../json.ts";

@@ -1,5 +1,6 @@
-// What the waits for locks of one client share, so that closing it ends them. They are found by the client's `session`,
-// because `acquireLock` and `acquireSemaphore` take any object that has one.
+// A wait is a pending call for a lock or semaphore. This keeps the waits of each client, so that closing the client
+// ends them, and the client's settings that they need. They are looked up by the client's `session`, because
+// `acquireLock` and `acquireSemaphore` take any object that has one.
 import type { SessionArea } from "../api/session.ts";
 import type { ConnectionBudget } from "../budget/budget.ts";
 

@@ -1,4 +1,5 @@
-// The session that the options of a lock or semaphore ask for.
+// Builds the session request for a lock or semaphore from its options. `takeoverMs` asks for a strict TTL, which Consul
+// lacks, so that a dead holder is replaced within that time.
 import { LOCK_DELAY_MAX_MS, LOCK_DELAY_MS, TAKEOVER_MIN_MS, TAKEOVER_TTL_SHARE } from "../retries-and-timeouts.ts";
 import type { SessionRequest } from "../types.ts";
 
