@@ -53,7 +53,7 @@ export function mayHaveWritten(reply: Received): boolean {
   const { response, text, isBorrowed } = reply;
   const { status } = response;
   if (isBorrowed || isUnknown(reply)) return !isBorrowed;
-  // With the latter, Cloudflare says that it could not connect.
+  // With 521, 523, 525 and 526, Cloudflare says that it could not connect to the agent.
   if (status < 500 || /^52[1356]/.test(`${status}`)) return status < 400;
   const code = codeOf(response);
   // Consul sends no code.
@@ -68,7 +68,7 @@ export function abortedBecause(message: string): Error {
   return Object.assign(new Error(message), { name: "AbortError" });
 }
 
-/** Passes a failure to the caller's `onError`. Without one, it logs the first of a row. */
+/** Passes a failure to the caller's `onError`. Without one, it logs only the first of several failures in a row. */
 export function report(
   onError: ((error: unknown) => void) | undefined,
   what: string,

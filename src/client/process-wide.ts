@@ -33,7 +33,7 @@ function entryOf<T>(owner: object, name: string, make: () => T): T {
   return entries.get(name) as T;
 }
 
-/** Clients share their values if they have the same owner. */
+/** The object under which a client's shared values are kept. Clients with the same owner share them. */
 function ownerOf(client: Sharer): object {
   // At the edge, clients share nothing.
   if (isEdgeRuntime()) return client;

@@ -124,7 +124,10 @@ export function createRateLimiter(
     return window;
   };
 
-  /** Returns nothing while the datacenter is away. Only one call in a second waits to find out. */
+  /**
+   * Sends a request, or returns undefined during an outage. Then only one call in a second is sent, to find out whether
+   * the datacenter is back.
+   */
   const ask = async <T>(send: (signal: AbortSignal, turn: number) => Promise<T>): Promise<T | undefined> => {
     if (askAt !== undefined && now() < askAt) return;
     askAt &&= now() + timeoutMs + RENEW_RETRY_MS;

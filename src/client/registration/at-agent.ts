@@ -94,7 +94,8 @@ export function atAgent(
 
   const place: AgentTarget["registerAgain"] = async (status, output, signal, changes) => {
     const holders = (await look(signal)) ?? new Map<string, Holder>();
-    // A new process replaces its predecessor at the same address. Later it yields, or two would take turns for ever.
+    // At its first registration, a process takes the ID of its predecessor at the same address. Later it does not, or
+    // two live processes would take the ID from each other for ever.
     const isOurs = (each: string): boolean => {
       const holder = holders.get(each);
       return !!holder && (holder.notes === notes || (!isRegistered && holder.address === address));

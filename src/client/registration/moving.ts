@@ -37,7 +37,7 @@ export interface MovingOptions {
 export class MovingTarget implements RegistrationTarget {
   readonly #options: MovingOptions;
   readonly #places: readonly MovingPlace[];
-  /** The pause between questions, and how long an agent may be silent before the next is asked too. */
+  /** The pause between asking whether an agent is ready, and how long it may be silent before the next is asked too. */
   readonly #silenceMs: number;
   #home: MovingPlace;
   /** Who took the last heartbeat. */

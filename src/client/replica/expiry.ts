@@ -13,7 +13,7 @@ export interface AnswerDeadlines {
   leftMs(): number;
 }
 
-/** Returns those of a feed without an answer. Without expiring keys, it never reads the clock. */
+/** Returns the deadlines of a feed that has no answer yet. Without expiring keys, they never read the clock. */
 export function deadlines(wall: () => number): AnswerDeadlines {
   let nextAt = Infinity;
   const it: AnswerDeadlines = {

@@ -39,7 +39,7 @@ export interface Feeds {
   close(closing?: (feed: ReplicaFeedCore<unknown>) => unknown): Promise<unknown>;
 }
 
-/** Returns those of a new client. */
+/** Returns the feeds and watches of a new client. */
 export function sharedFeeds(
   transport: Transport,
   clock: Clock,

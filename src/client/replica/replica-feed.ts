@@ -430,7 +430,8 @@ export function openFeed<W>(
     state: () => ({ ...answers, index, source, error, confirmedAt }),
     open,
     shared,
-    // From half of its time on. Feeds that began at different times then fall into step within one round.
+    // A feed joins another's batch once its answer is half as old as `freshMs`. Feeds that began at different times
+    // then fall into step within one round.
     wants: (sinceMs) => !!answers.latest && usedAt >= sinceMs && isDue(freshMs / 2),
     ride,
     ask: target.ask,
