@@ -52,7 +52,10 @@ interface Write {
 export const sendOnce: typeof callFetch = (fetch, url, init) =>
   send({ fetch, url, init, isToAgent: true, isFollowed: true });
 
-/** The same for the client's own renewals, whose connections outlast the time between two. */
+/**
+ * Like `sendOnce`, for the requests that keep or end a session or a registration. They use connections that stay open
+ * between two of them.
+ */
 export const sendRenewal: typeof callFetch = (fetch, url, init) =>
   send({ fetch, url, init, isToAgent: true, isFollowed: true, isRenewal: true });
 

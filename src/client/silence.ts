@@ -3,7 +3,7 @@ import type { Clock, Sleep } from "./clock.ts";
 import { either, firstSetTimeout, startTimer, TimeoutError, timerSleep } from "./clock.ts";
 import { SILENCE_PARTS, UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
 
-/** Timers fire at once if they are set for longer. */
+/** The longest delay of `setTimeout`. A timer that is set for longer fires at once. */
 export const TIMER_MAX_MS: number = 2 ** 31 - 1;
 
 /** The limit on silence of one request. */

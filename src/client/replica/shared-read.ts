@@ -1,6 +1,7 @@
-// Lets requests take turns at one read. They share only data, never a promise or a signal: workerd ties those to one
-// request, and drops them without notice when it ends. It drops that request's timers too. So a read keeps a pulse
-// there, and others take over when the pulse stops.
+// Lets several requests share one read from the agent: one runs it, and the others wait. They share only data, never a
+// promise or a signal, because workerd ties those to one request, and drops them without notice when it ends. It drops
+// that request's timers too. So in an edge runtime, a running read updates a timestamp from a timer, its pulse, and a
+// waiting request takes over when the pulse stops.
 import { isEdgeRuntime, systemClock } from "../clock.ts";
 import { JOIN_MS, PULSE_LOST_MS, PULSE_LOST_POLLS, PULSE_MS } from "../retries-and-timeouts.ts";
 

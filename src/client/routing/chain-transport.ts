@@ -15,7 +15,7 @@ export interface ChainReply {
   Ignored?: string[];
 }
 
-/** A transport whose other reads are unchanged. */
+/** A transport that makes up such a chain if the agent compiles none. It passes all other reads on unchanged. */
 export class ChainTransport extends Transport {
   override async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     if (!path.startsWith(CHAINS)) return super.read(path, options, query, missing);

@@ -17,7 +17,7 @@ export interface MatchedRequest {
   readonly search: string;
   /** The value of a header or a pseudo-header, by its name in lower case. */
   header(name: string): string | undefined;
-  /** What the patterns have used so far. */
+  /** How many of the `STEPS_MAX` steps the regular expressions have used on this request. */
   steps: number;
 }
 
@@ -27,7 +27,10 @@ type TextTest = (text: string, asked: MatchedRequest) => boolean;
 
 let engine: typeof RE2JS | undefined;
 
-/** RE2 is large, so it is loaded only for a chain with a pattern. Requests share no promise, as workerd demands. */
+/**
+ * Loads RE2, which is large, so it is loaded only for routes with a regular expression. The module is cached and not
+ * its promise, because workerd does not let requests share one.
+ */
 export async function loadEngine(): Promise<void> {
   engine ??= (await import("./re2.ts")).RE2JS;
 }

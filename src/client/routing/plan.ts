@@ -39,7 +39,7 @@ export interface PlannedSplit {
 /** What happens to the requests that match. */
 export interface PlannedRoute {
   readonly matches: Matcher;
-  /** Only those with a weight. */
+  /** The splits that can get requests. Those with a weight of 0 are left out, unless all have that weight. */
   readonly splits: readonly PlannedSplit[];
   readonly hashPolicies: NonNullable<ChainLoadBalancer["HashPolicies"]>;
   readonly rewrite: ((path: string) => string) | undefined;
