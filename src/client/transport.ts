@@ -371,7 +371,9 @@ export class Transport {
 // The function lets bundlers drop the class if it is unused.
 const OWN_SEND: unknown = /* @__PURE__ */ (() => Reflect.get(Transport.prototype, "send"))();
 
-/** The URL of a shared stream would fill a screen. */
+/**
+ * Names a request in an error. The list of watches in a shared stream's URL is cut short, as it would fill a screen.
+ */
 const nameOf = (method: Method, url: string): string =>
   `${method[0]}${method.slice(1).toLowerCase()} "${url.replace(/(&of=.{100}).+/, "$1…")}"`;
 

@@ -19,7 +19,7 @@ interface Runtime {
 const SENT = "undici:client:sendHeaders";
 const runtime = globalThis as unknown as Runtime;
 
-/** Like the system's `sleep`. */
+/** Like the system's `sleep`, but its timer keeps no process alive. */
 export const unrefSleep: Sleep = (ms, signal) => timerSleep(ms, signal, unrefTimer);
 
 /** Keeps the process alive for somebody who waits on such work, until the result is called. */

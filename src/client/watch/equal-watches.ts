@@ -8,7 +8,7 @@ export type News =
   | { answer: Read<unknown>; isVetted?: boolean }
   | { answer?: undefined; error: unknown; pauseMs: number };
 
-/** One of them. */
+/** One of several watches that ask the agent the same. */
 export interface EqualWatch {
   tell(news: News): void;
   /** Starts to ask the agent, and returns the function that ends that. */

@@ -8,5 +8,8 @@ import type { ReadMeta } from "../transport.ts";
 export const isOutdated = (answer: ReadMeta, index: Uint64, ageMs: number): boolean =>
   answer.index < index && answer.lastContactMs > Math.max(ageMs, CUT_OFF_MS);
 
-/** The answers that the leader gave in place of a lower one. A watch need not start over for those. */
+/**
+ * The answers that were read again from the leader, because a stale read gave a lower index. A watch need not start
+ * over if such an answer's index has gone back.
+ */
 export const rereads: WeakSet<ReadMeta> = /* @__PURE__ */ new WeakSet();

@@ -1,4 +1,6 @@
-// The client's own source of changes. A watch uses a shared stream, and polls while it cannot have one.
+// The default way in which the client's watches get changes. A watch uses a stream that it shares with others, and
+// falls back to polling while it cannot have one, as with Consul. Only watches of one group share connections: those
+// with the same token, datacenter and consistency.
 import type { WatchOptions } from "./blocking-watch.ts";
 import type { Sleep } from "../clock.ts";
 import { backoffMs, isEdgeRuntime, onAbort, systemClock, within } from "../clock.ts";

@@ -159,7 +159,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
   const openPending = async (): Promise<void> => {
     if (isOpening) return;
     isOpening = true;
-    // So do those of this tick.
+    // Wait a moment, so that the watches which are added in this tick share a stream too.
     await Promise.resolve();
     const isDue = (): boolean => pending.size > 0 && !pause;
     while (isDue()) {

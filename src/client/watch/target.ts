@@ -7,7 +7,7 @@ import type { ReceivedRows } from "./rows.ts";
 
 /** A `WatchTarget`, with what it needs to share connections. */
 export interface SharedWatchTarget<T = unknown> extends WatchTarget<T> {
-  /** The agent's. */
+  /** The agent's address. */
   readonly address: string;
   /** Its path and its own parameters. */
   readonly name: string;
