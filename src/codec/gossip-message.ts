@@ -33,6 +33,7 @@ const ANSWERS: readonly GossipAnswer["type"][] = [
 const UPDATES: readonly Update["type"][] = ["alive", "suspect", "dead", "join-intent", "leave-intent", "user-event"];
 const STATES: readonly MemberState[] = ["alive", "suspect", "dead", "left"];
 const REASONS: readonly RefusalReason[] = ["malformed", "wrong-target", "vetoed", "protocol", "address", "left"];
+/** The type byte of the first kind of reply. Those of requests start at 0. */
 const FIRST_ANSWER = 0x40;
 
 /** Four bytes of UTF-8 for each of the 128 characters of a name. */

@@ -107,7 +107,7 @@ function encodeNew(message: Message): Pieces {
   return writer.written();
 }
 
-/** Without the data of large entries. */
+/** The size of the buffer for a message. It leaves out the data of large entries, which is not copied into it. */
 function sizeOf({ entries }: AppendEntries): number {
   let size = APPEND_HEADER_BYTES;
   for (const { data } of entries) size += ENTRY_HEADER_BYTES + (data.length < LARGE_BYTES ? data.length : 0);

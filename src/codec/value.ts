@@ -68,7 +68,10 @@ export class ValueDecoder {
   readonly #ordinary: boolean;
   /** Byte strings of at least this length are views. */
   readonly #viewBytesMin: number;
-  /** Tells this decoder's notes in `knownFields` from those of others. 0 if it shares nothing. */
+  /**
+   * With the option `shared`, each entry of the global `knownFields` remembers a field's last value, and by this number
+   * which decoder read it. 0 without that option.
+   */
   readonly #id: number;
   #at = 0;
   #depth = 0;
