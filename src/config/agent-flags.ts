@@ -9,7 +9,7 @@ interface AgentFlag {
   name: string;
   /** The key it sets; null for the flags that `parseAgentFlags` itself reads. */
   key: string | null;
-  /** For flags without a key. */
+  /** The type of a flag without a key. Other flags take the type of their key. */
   type?: FlagType;
   sameAs?: string;
   usage: string;

@@ -66,7 +66,7 @@ export function backupOf({ reader }: RowContext): BackupConfig | null {
     snapshotEveryMs: durationMs("backup.snapshot_every", "1m"),
     keepMs: durationMs("backup.keep", "1h"),
     keyFile,
-    // A folder's files are as private as those of the data directory.
+    // An archive in a local folder needs no key, because its files are as private as those of the data directory.
     allowsPlaintext: reader.bool("backup.allow_plaintext") || to.startsWith("file:"),
     verifies: verify === "on",
     graceMs: DAY_MS,

@@ -1,5 +1,5 @@
-// The types of an agent's runtime configuration. They are derived from the rows in `settings/`, each of which declares
-// and describes one field.
+// The types of an agent's runtime configuration. They are derived from the tables in `settings/`, in which each row
+// declares and describes one field of the configuration.
 import type { Settings } from "./key-spec.ts";
 import type { ValuesOf } from "./settings/row.ts";
 import type { AgentRows } from "./schema.ts";

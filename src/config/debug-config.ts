@@ -55,7 +55,10 @@ export function sanitise(
   return Object.fromEntries(Object.entries(shown).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** Adds the rows that are `shown`. `values` is null for a block that is off, which shows as zeros. */
+/**
+ * Adds the fields whose row in `settings/` has `shown` set. `values` is null for a block that is off, whose fields show
+ * as zeros.
+ */
 export function showFields(
   into: Shown,
   fields: NamedRows,
@@ -71,7 +74,7 @@ export function showFields(
   }
 }
 
-/** Keys without a field are shown as they were given. */
+/** Adds the keys of a file that have no field in `AgentConfig`. They are shown as they were given. */
 function showKeys(into: Shown, rows: readonly SettingRow[], reader: SettingReader): void {
   for (const { key, shown, form } of rows)
     if (key !== undefined && typeof shown === "string") put(into, shown, key.read(reader, key.path), form);

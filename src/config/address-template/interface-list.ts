@@ -9,7 +9,10 @@ import { AddressTemplateError } from "./template-syntax.ts";
 /** A sort comparator that returns null if the order cannot be determined. */
 type Comparison = (a: InterfaceCandidate, b: InterfaceCandidate) => number | null;
 
-/** A list of addresses whose order may be ambiguous. */
+/**
+ * A list of addresses whose order may be ambiguous: a template may sort by the default route when none is known. Taking
+ * the first address would then be a guess, so that throws.
+ */
 export class InterfaceList {
   readonly items: readonly InterfaceCandidate[];
   /** The comparisons that the items are sorted by. */
