@@ -8,7 +8,10 @@ import { OperationalError } from "../../types/error.ts";
 
 const ASK_MS = 3000;
 
-/** A failure is told only by an agent that knows of another datacenter. */
+/**
+ * The broken links, or undefined if there are none. If the leader cannot be asked, it returns the error's message, but
+ * only on an agent that knows of another datacenter.
+ */
 export async function askBrokenLinks(agent: Agent, token: string): Promise<AgentFacts["BrokenLinks"]> {
   const { config, route, timers, platform } = agent;
   const hasOthers = config.primaryDatacenter !== config.datacenter || (config.server && agent.datacenters().length > 1);

@@ -1,4 +1,6 @@
-// Asks the servers that an agent knows whether they still belong to its cluster.
+// Asks the servers that an agent knows whether they still belong to its cluster. A stray is a server that one cluster's
+// Raft configuration lists, although it belongs to another cluster. A server is fenced if it refuses requests for that
+// reason.
 import type { Agent } from "../../agent/agent.ts";
 import { serverAddress } from "../../agent/pool/member-address.ts";
 import { serverTags } from "../../agent/pool/member-tags.ts";
@@ -7,7 +9,7 @@ import { type ClusterIdentity, askCluster, FENCED_PREFIX, isStrayFrom } from "..
 
 const SERVERS_MAX = 32;
 
-/** Those that do not. If another cluster counts on a server of this one, that server is the stray one. */
+/** Returns the strays. If another cluster lists a server of this one, that server is the stray. */
 export async function askClusters(agent: Agent): Promise<StrayServer[]> {
   const { config, lan, role, network } = agent;
   const forming = config.server ? agent.serverRole.forming : null;

@@ -33,7 +33,7 @@ async function ask(agent: Agent, { datacenter, address, token }: InvitedWorker):
     };
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;
-    // Its own token is among those that it copies.
+    // The Worker copies this cluster's tokens, including the one sent here. So a denial means that it lacks some.
     return error.code === "permission-denied" ? { ...worker, LacksTokens: true } : { ...worker, Error: error.message };
   }
 }

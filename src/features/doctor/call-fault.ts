@@ -5,7 +5,10 @@ import { fullCodeOf, OperationalError } from "../../types/error.ts";
 
 const CAUSES_MAX = 8;
 
-/** The first row that matches counts. `system` is how the operating system, a library or a gateway names the fault. */
+/**
+ * The first row that matches counts. `ours` lists what Proconsul's own error may mean. `system` is how the operating
+ * system, a library or a gateway names the fault.
+ */
 const FAULTS: readonly { fault: Fault; ours: Meaning[]; system?: RegExp }[] = [
   { fault: "clock", ours: ["clock-skew"], system: /NOT_YET_VALID/ },
   { fault: "own-certificate", ours: ["own-certificate"] },

@@ -55,7 +55,10 @@ there are none, but the agent could not be asked or a check could not be made.`,
   },
 };
 
-/** Unless a directory is named, the key goes only to an agent of this machine. */
+/**
+ * The key with which the machine's operator gets the agent's facts when no server can check a token. Unless a directory
+ * is named, the key goes only to an agent of this machine.
+ */
 async function keyOf(call: Invocation): Promise<string | undefined> {
   const given = call.flags.string("data-dir");
   if (given) return operatorKey(await call.readFile(`${given}/${FILES.settings}`, 'the settings of "init"'));

@@ -7,7 +7,10 @@ import { PING_PATH } from "../../rpc/servers/ping.ts";
 import { OperationalError } from "../../types/error.ts";
 import { faultOf } from "./call-fault.ts";
 
-/** Also longer than an election takes. */
+/**
+ * How long a port has to answer. A server without a leader waits as long for one, which is longer than an election
+ * takes.
+ */
 const PROBE_MS = 2000;
 /** For a silent port of a server that is known to be up. */
 const SECOND_PROBE_MS = 6000;

@@ -33,10 +33,13 @@ import { followers } from "../init/keys/followers.ts";
 import { loadIfItFits } from "../../agent/actions/unloaded-removal.ts";
 import { traitsOf } from "../../host/traits.ts";
 
-/** An agent that is cut off would wait for a server much longer. */
+/** How long to wait for a token to resolve. An agent that is cut off would wait for a server much longer. */
 const RESOLVE_MS = 3000;
 const UNSYNCED_MAX = 100;
-/** Each may be a call to a server. The others show once an update has been refused. */
+/**
+ * Bounds how many tokens of local services and checks are tried, because each may be a call to a server. A deleted
+ * token beyond these shows once an update has been refused.
+ */
 const TOKENS_TRIED_MAX = 256;
 const DNS_NEEDS = (["node", "service"] as const).map((resource): Need => ({ ...toRead(resource), scope: "any" }));
 
@@ -88,7 +91,10 @@ async function stateOf({ resolver, timers }: Agent, secret: string, needs: reado
   }
 }
 
-/** A dead token shows in the catalog only at the next change, which is too late, so each token is also tried now. */
+/**
+ * The local services and checks that the agent cannot sync to the catalog. A token that no longer resolves shows in the
+ * catalog only at the next change, which is too late, so each token is also tried now.
+ */
 async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynced"]>> {
   const { local, tokens } = agent;
   const all = [

@@ -12,7 +12,10 @@ import { fullCodeOf, OperationalError } from "../../types/error.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { receiversInUse } from "./receivers-in-use.ts";
 
-/** It is short, and leaves out the URL's password, so that it cannot confirm a guess of a secret. */
+/**
+ * A digest by which the servers' alert receivers are compared. It is short, and leaves out the URL's password, so that
+ * it cannot confirm a guess of a secret.
+ */
 function digestOf({ format, severity, services, url }: ReceiverConfig): string {
   const parts = [format, severity, services.toSorted(), url.replace(/\/\/[^/?#]*@/, "//")];
   return sha256(utf8(JSON.stringify(parts)))
