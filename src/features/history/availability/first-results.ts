@@ -1,10 +1,14 @@
-// Finds the time in which a check had no result yet. An agent registers a check as critical with no output, and does so
-// again after a restart. A failure can look the same, if it has no output or the agent discards outputs. So such a
-// period counts as a wait only if it began in one of those two ways, and was no longer than a first result can take.
+// Finds the time in which a check was waiting for its first result, so that it does not count as downtime. An agent
+// registers a check as critical with no output, and resets it to that after a restart. A failure can look the same, if
+// it has no output or the agent discards outputs. So such a period counts as a wait only if it began with a
+// registration or a reset, and was no longer than a first result can take.
 import type { HealthCheck } from "../../../types/records.ts";
 import { durationMs } from "../../../util/duration.ts";
 
-/** The catalog does not have a check's TTL, and an alias has no interval. */
+/**
+ * The longest wait of a check without an interval. The catalog does not have a check's TTL, and an alias has no
+ * interval.
+ */
 const WAIT_DEFAULT_MS = 300_000;
 /** The longest default timeout, which is that of a script. */
 const TIMEOUT_DEFAULT_MS = 30_000;

@@ -137,7 +137,7 @@ export async function availabilityOf(
   };
   const matters = ({ table, key }: Pick<JournalHead, "table" | "key">): boolean =>
     (table === "checks" || table === "services") && nodes.has(partsOf(key)[0]);
-  /** For each thinned record, the index of the row before its dropped ones. */
+  /** A record is thinned if the journal dropped some of its changes. For each, the index of the row before those. */
   const thinnedFrom = new Map<string, number>();
   const second = await scanBack(journal, first.sinceMs, workMax, {
     wants: matters,

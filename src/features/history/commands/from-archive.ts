@@ -28,6 +28,7 @@ export async function archivedHistory(call: Invocation, subject: CommandSubject,
   // A time stands for the last write that is not after it. If a clock went back, that is known only at the end.
   const range = { after: 0, until: 0 };
   const rows: JournalRow[] = [];
+  // Rows that are after `until`, as far as is known yet. They move to `rows` if a later write is not after it.
   const beyond: JournalRow[] = [];
   let Begins: History["Begins"] | undefined;
   let previous: StateStore | undefined;
