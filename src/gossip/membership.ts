@@ -14,9 +14,12 @@ import type { Alive, Dead, MemberRecord, Suspect, Tags, ProtocolVersions } from 
 
 /** Maximum pending updates per spoke. */
 const OUTBOX_DEPTH = 1024;
-/** A few contradictions are normal: after a partition, the pool may hold several states from a previous run. */
+/**
+ * A contradiction is an `alive` update about this member that it did not send in this run. A spoke gives up its name
+ * after this many. A few are normal: after a partition, the pool may hold several states from a previous run.
+ */
 const CONTRADICTIONS_MAX = 4;
-/** Rumours of deaths are not checked while this many calls are in flight. */
+/** A member that is suddenly reported dead gets a call to check that, unless this many calls are in flight. */
 const CHECKS_MAX = 256;
 
 function sameTags(a: Tags, b: Tags): boolean {
@@ -184,7 +187,8 @@ export function onSuspect(core: GossipCore, update: Suspect): void {
     return refute(core, incarnation);
   }
   if (member.suspicion !== null) {
-    // If local health is poor, this member may have missed the refutation. Give the suspect a last chance.
+    // A score above 0 means that this member has been slow itself (Lifeguard's local health), so it may have missed the
+    // refutation. Give the suspect a last chance.
     const graceMs = core.awareness.score > 0 ? core.awareness.scaleMs(core.timings.probeTimeoutMs) : 0;
     if (!member.suspicion.confirm(from, core.now, graceMs)) return core.drop("stale");
     core.suspicionAtMs = Math.min(core.suspicionAtMs, member.suspicion.deadlineMs);
@@ -284,7 +288,10 @@ export function onDead(core: GossipCore, update: Dead): void {
   if (!left) callClaimant(core, member, update);
 }
 
-/** Handles the `replaced` input. The others give the member a call to refute it, as with any sudden death. */
+/**
+ * Declares a member dead because the host says that another agent has taken its place. That agent answers the probes,
+ * so they would never fail. The others give the member a call to refute it, as with any sudden death.
+ */
 export function onReplaced(core: GossipCore, name: string): void {
   const member = core.table.get(name);
   if (member === undefined || member === core.self) return core.drop("unknown-member");

@@ -31,6 +31,7 @@ function isName(value: unknown): value is string {
   return typeof value === "string" && value !== "" && value.length <= NAME_LENGTH_MAX;
 }
 
+/** True for a Lamport time, which orders intents and user events. */
 function isTime(value: unknown): boolean {
   return isCount(value) && value <= LAMPORT_TIME_MAX;
 }
@@ -116,6 +117,7 @@ function isUpdates(value: readonly Update[]): boolean {
   return Array.isArray(value) && value.length <= UPDATES_MAX;
 }
 
+/** A digest splits the pool's state into parts. This checks a list of their hashes, or of their positions. */
 function isParts(value: readonly number[]): boolean {
   return Array.isArray(value) && value.length <= PARTS_MAX && value.every(isCount);
 }

@@ -23,7 +23,10 @@ export function reportConflict(core: GossipCore, known: Member, otherAddress: st
   core.call(otherAddress, message, core.timings.probeIntervalMs, { type: "verify", conflict: core.conflict }, []);
 }
 
-/** Starts a vote if the rival replied to the ping. Otherwise keeps the name and announces that to the pool. */
+/**
+ * Handles the end of the ping to the rival, the other address that claims this member's name. Starts a vote if it
+ * replied. Otherwise keeps the name and announces that to the pool.
+ */
 export function onVerified(core: GossipCore, conflict: NameConflict, answer: GossipAnswer | null): void {
   if (answer === null || answer.type !== "ack" || answer.from !== core.name) {
     core.conflict = null;

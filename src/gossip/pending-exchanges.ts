@@ -11,29 +11,34 @@ export interface Uplink {
   atMs: number;
   /** The sequence number of the last reply. */
   received: number;
+  /** Failed calls in a row. After a few, the spoke looks for another hub. */
   failures: number;
   isCalling: boolean;
 }
 
-/** A conflict over this member's own name. */
+/** Another address claims this member's name. Other members vote on which of the two keeps it. */
 export interface NameConflict {
   readonly otherAddress: string;
   readonly incarnation: number;
   open: number;
+  /** The votes for this member's address, and below for the other. `open` counts the votes still awaited. */
   forSelf: number;
   forOther: number;
 }
 
-/** The newest intent received for a name. */
+/** The newest intent received for a name: Serf's notice that a member joins or leaves, with its Lamport time. */
 export interface Intent {
   readonly type: "join-intent" | "leave-intent";
   readonly time: number;
   readonly heardMs: number;
 }
 
-/** A `join` in progress. */
+/**
+ * A `join` in progress. `open` counts the addresses whose calls have not ended, and `contacted` those that succeeded.
+ */
 export interface JoinAttempt {
   readonly ref: number;
+  /** Skips user events from before the join. */
   readonly ignoreOld: boolean;
   open: number;
   contacted: number;
@@ -53,7 +58,7 @@ export interface Leaving {
 export interface Probe {
   readonly member: Member;
   readonly incarnation: number;
-  /** When to ask the helpers. Infinity once they have been asked. */
+  /** When to ask the helpers, which are other members that ping the target for this one. Infinity once asked. */
   helpAtMs: number;
   /** When the probe times out. */
   deadlineMs: number;
@@ -61,6 +66,7 @@ export interface Probe {
   isDirectOpen: boolean;
   /** Helpers that have not answered yet. */
   helpersOpen: number;
+  /** A helper that cannot reach the target replies with a nack. Missing nacks suggest that the fault is local. */
   nacksExpected: number;
   nacks: number;
 }

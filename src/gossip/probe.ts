@@ -1,5 +1,8 @@
 // The failure detector (SWIM §3.1 with Lifeguard's LHA-Probe). Each interval, one member is probed, first directly and
-// then through helpers. The result also measures local health, since a working helper sends at least a nack.
+// then through helpers: other members that ping it for this one. A helper that cannot reach it replies with a nack.
+//
+// So if even the nacks are missing, the fault is probably here. That worsens local health (`core.awareness`), a score
+// that lengthens this member's probes, so that a slow member does not accuse healthy ones.
 import type { GossipCore } from "./core.ts";
 import { isTooFar } from "./indirect-probe.ts";
 import { isSpoke } from "./member-table.ts";

@@ -1,5 +1,6 @@
 // State exchange (memberlist's push-pull, Serf's merge). It repairs missed gossip and brings joiners up to date. In a
-// large pool, the periodic exchange compares digests first, and sends only the parts that differ.
+// large pool, the periodic exchange compares digests first: it splits the members into parts, sends one hash for each
+// part, and then transfers only the parts that differ.
 import { vetoOf } from "./admission.ts";
 import type { Veto } from "./admission.ts";
 import type { GossipCore, Purpose } from "./core.ts";
@@ -33,6 +34,8 @@ export function exchangeAll(core: GossipCore, address: string): void {
 /** Starts the periodic exchange with a random alive member. A spoke always uses its hub. */
 export function onPushPullTimeout(core: GossipCore): void {
   const intervalMs = pushPullScale(core.timings.pushPullIntervalMs, core.table.reachable);
+  // After news was left to push-pull instead of gossip, exchanges come sooner. That interval doubles until it is back
+  // to normal, which Infinity stands for.
   core.catchUpMs = 2 * core.catchUpMs < intervalMs ? 2 * core.catchUpMs : Infinity;
   core.pushPullAtMs = core.now + Math.min(intervalMs, core.catchUpMs);
   const hub = core.uplink?.hub ?? null;
@@ -99,9 +102,10 @@ export function isMissed(core: GossipCore, name: string): boolean {
 }
 
 /**
- * Merges another member's state. In a join, the whole state is refused if any member in it is vetoed. Otherwise only
- * the vetoed member is skipped, unless the state comes from another pool. `joiner` names whichever side is joining (see
- * `vetoOf`). Events before `eventsFrom` are ignored.
+ * Merges another member's state, and returns the veto if it is refused. A member is vetoed if it breaks an admission
+ * rule. In a join, the whole state is refused if any member in it is vetoed. Otherwise only the vetoed member is
+ * skipped, unless the state comes from another pool. `joiner` names whichever side is joining or returning after a
+ * failure (see `vetoOf`). Events before `eventsFrom` are ignored.
  */
 export function mergeState(
   core: GossipCore,
@@ -117,6 +121,7 @@ export function mergeState(
     const veto = vetoOf(record, core.admission, fresh, joiner);
     if (veto === null) continue;
     core.drop(veto.reason);
+    // A personal veto refuses the whole state only if the vetoed member sent it itself.
     if (veto.isPersonal === true ? record.name === from : isJoin || veto.isForeign === true) return veto;
     vetoed.add(record.name);
   }

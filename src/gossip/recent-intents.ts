@@ -1,4 +1,5 @@
-// Buffers intents of unknown members, since an intent can arrive before the member's `alive` update (Serf).
+// Buffers intents of unknown members. An intent is Serf's notice that a member joins or leaves, ordered by Lamport
+// time. It can arrive before the member's `alive` update.
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import type { Intent } from "./pending-exchanges.ts";

@@ -4,7 +4,10 @@ import { ceilLog10, ceilLog2, log10Thousandths } from "./logarithm.ts";
 /** Above this pool size, push-pull runs less often. */
 const PUSH_PULL_SCALE_FROM = 32;
 
-/** A pool with more members than this is large: it compares digests, and leaves bulk news to push-pull. */
+/**
+ * A pool with more members than this is large. Its push-pull compares hashes before it sends rows, and a burst of news,
+ * such as many joins, spreads by push-pull instead of gossip.
+ */
 export const LARGE_POOL = 200;
 
 /** The minimum suspicion timeout in milliseconds: mult × max(1, log10(members)) × the probe interval. */

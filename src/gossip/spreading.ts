@@ -10,16 +10,18 @@ import { type QueuedUpdate, unsent } from "./update-queue.ts";
 
 /** Replies are a spoke's only source of updates, so they get this multiple of the piggyback budget. */
 const SPOKE_BUDGETS = 8;
-/** A queue of this length takes seconds to drain. In a large pool, arrivals are not added to it. */
+/** A queue of this length takes seconds to drain. In a large pool, news of joins is then not added to it. */
 const BACKLOG = 128;
 /** A merge that brings more news than this is not rebroadcast in a large pool. */
 const MERGED_NEWS_MAX = 32;
-/** The first early push-pull comes after this share of `pushPullIntervalMs`. */
+/** When news is left to push-pull, the next exchange comes early: after about this share of `pushPullIntervalMs`. */
 const CATCH_UP_SHARE = 0.1;
 
 /** Queues an update for broadcast. Returns the queue item, or null if the update need not be sent. */
 export function broadcast(core: GossipCore, update: Update): QueuedUpdate | null {
+  // A spoke does not pass on what it hears about other members.
   if (core.uplink !== null && core.isHearing && subjectOf(update) !== core.name) return null;
+  // A large pool's state is being merged. `broadcastMerged` decides afterwards how its news is spread.
   if (core.merged !== null && subjectOf(update) !== core.name) {
     core.merged.push(update);
     return null;

@@ -21,7 +21,7 @@ export interface QueuedUpdate extends Link {
   next: Link | null;
 }
 
-/** The count of `QueueDepths` that includes this update. */
+/** Which of the three kinds the update is: about a member's state, a join or leave intent, or a user event. */
 export function kindOf({ type }: Update): keyof QueueDepths {
   if (type === "user-event") return "events";
   return type === "join-intent" || type === "leave-intent" ? "intents" : "members";

@@ -3,6 +3,7 @@ import type { MemberRecord, Update } from "./types.ts";
 
 /** Type, lengths and numbers of an update. */
 export const UPDATE_BYTES = 16;
+/** What each string is assumed to take besides its text. */
 const NAME_BYTES = 2;
 
 /** The size in UTF-8 bytes. A surrogate pair counts as 6 instead of 4. */
