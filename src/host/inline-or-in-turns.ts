@@ -1,4 +1,5 @@
-// Work whose size is not known beforehand. A small one keeps the speed of a plain call.
+// Runs work whose size is not known beforehand. Long work must go in turns, so that it does not hold up the event loop,
+// but short work should not have to wait for a turn. The work is a generator that yields the rows of each step.
 import type { Work } from "../util/interruptible-work.ts";
 import type { WorkOwner, TurnScheduler } from "./long-work-turns.ts";
 

@@ -25,7 +25,9 @@ export interface Taker {
   /** How many places its work counts as in `held`. The default is 1. */
   readonly size?: number;
   start?(): void;
-  /** Asked when places are short. Returns true if it has ended its work to make room. */
+  /**
+   * Called on those that hold a place, before new work is refused. Returns true if it has ended its work to make room.
+   */
   givesUp?(): boolean;
 }
 
@@ -39,7 +41,7 @@ interface Place {
 /** The places for one kind of work. */
 export class WorkPlaces {
   readonly #limits: PlaceLimits;
-  /** By their work. The first that waits starts next. */
+  /** The key is the `work` that was passed to `take`. The first place that waits starts next. */
   readonly #places = new Map<unknown, Place>();
 
   constructor(limits: PlaceLimits) {

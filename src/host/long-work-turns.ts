@@ -12,7 +12,7 @@ const TURN_MS = 4;
 const TURN_ROWS = 8192;
 /** Reading the clock costs as much as handling a few rows. */
 const ROWS_A_CLOCK_READING = 32;
-/** An answer of up to this fraction of a turn's rows is not worth slicing. */
+/** Work of up to this fraction of a turn's rows is done at once, without taking turns. */
 const AT_ONCE_SHARE = 1 / 16;
 /** A request that holds the thread for longer than this is reported. */
 const SLOW_MS = 100;
@@ -55,7 +55,10 @@ export class TurnScheduler {
   readonly rowsAtOnce: number;
   /** Reads of more than `rowsMax` rows. One that waits holds only its snapshot. */
   readonly reads: WorkPlaces;
-  /** Bodies that are built whole. On a machine their rows are in memory anyway, so a refusal would save nothing. */
+  /**
+   * Reply bodies that are built whole, not streamed. Outside a Worker their rows are in memory anyway, so a refusal
+   * would save nothing.
+   */
   readonly bodies: WorkPlaces;
   /** Request bodies with many values. One that waits holds only its text. */
   readonly requests: WorkPlaces = new WorkPlaces({
@@ -63,7 +66,7 @@ export class TurnScheduler {
     held: [512, 256],
     refusal: "Too many large request bodies are waiting at this agent: try again",
   });
-  /** Streamed lists. They last as long as their readers like, so nothing waits for them. */
+  /** Streamed lists. They last as long as their readers like, so a new one never waits: it starts or is refused. */
   readonly streams: WorkPlaces;
   /** Called when one request has held the thread for too long. */
   onSlow: ((name: string, tookMs: number) => void) | null = null;

@@ -1,5 +1,5 @@
 // In-memory `LogStore` and `Blobs`, for `-dev` and for tests. Tests simulate a restart by passing the same store to a
-// new agent. Nothing here survives the process.
+// new agent. Nothing here survives the process. The check of blob names is here too.
 import type { BlobWriter, Blobs, LoadedLog, LogBatch, LogStore } from "../platform.ts";
 import type { Entry, HardState } from "../raft/types.ts";
 import { OperationalError } from "../types/error.ts";

@@ -53,7 +53,9 @@ export class Timers {
   readonly #heap = new Heap<PendingTimer>();
   /** Timers that must wake a sleeping agent. Empty on platforms where agents never sleep. */
   readonly #lasting = new Heap<PendingTimer>();
+  /** The time to which the platform's timer is set, or null if it is not set. */
   #armed: number | null = null;
+  /** The earliest time from which `lateMs` counts. */
   #armedAtMs = 0;
   #firing = false;
 

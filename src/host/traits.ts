@@ -8,7 +8,9 @@ import type { Platform } from "../platform.ts";
 
 const MIB = 1024 * 1024;
 
-/** The limits that are lower where memory is short. A pair has the limit for all tokens, and that for one. */
+/**
+ * The limits that are lower where memory is short. A pair has the limit for all ACL tokens together, and that for each.
+ */
 export interface HostLimits {
   /** Long reads, and long replies, that are worked on at a time. */
   readonly runningLists: readonly [number, number];
@@ -20,7 +22,7 @@ export interface HostLimits {
   readonly unreadBytes: number;
 }
 
-/** The traits of one host. A Durable Object has all but `mayPause`, and a machine has only that. */
+/** The traits of one host. A Durable Object has all but `mayPause`, and an ordinary process has only that. */
 export interface HostTraits {
   /**
    * An idle agent is dropped from memory, and starts again at the next request or alarm. So it saves a change at once,

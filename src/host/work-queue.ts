@@ -3,7 +3,7 @@
 import type { Timers } from "./timers.ts";
 
 const TURN_MS = 4;
-/** With this many jobs waiting, `call` queues no more. */
+/** With this many jobs waiting, `call` runs its work at once instead of queueing it. */
 const CALLS_WAITING_MAX = 4096;
 
 /** Work that is done once, however often it is added while it waits. */
@@ -15,7 +15,10 @@ export interface Job {
 /** A turn ends at the first of these limits. */
 export interface TurnLimits {
   readonly turnMs?: number;
-  /** It also holds in a Worker, whose clock stands still. */
+  /**
+   * The most that a turn's jobs may cost, by the numbers that they return. Unlike `turnMs`, it also holds in a Worker,
+   * whose clock stands still.
+   */
   readonly costMax?: number;
 }
 
@@ -75,7 +78,7 @@ export class WorkQueue {
     const cost = job.run();
     this.#cost += cost ?? 0;
     this.#spentMs += this.#timers.now - startedMs;
-    // Even if nothing waits, so that the next job need not.
+    // Start a new turn even if nothing waits. That resets the budget, so the next job can run at once.
     if (this.#isSpent) this.#wake();
   }
 

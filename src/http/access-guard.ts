@@ -78,7 +78,10 @@ export class Guard {
     return null;
   }
 
-  /** People open an agent on another machine under names that it cannot know, so those pass unless it has a list. */
+  /**
+   * Whether the `Host` header must be a name of this machine. People open an agent on another machine under names that
+   * it cannot know, so those pass unless `allowed_hosts` is set.
+   */
   #checksName(request: HttpRequest, name: string): boolean {
     const from = request.remoteAddress;
     if (this.#hasAllowedHosts || isLoopback(from) || from === UNKNOWN_ADDRESS) return true;
@@ -112,12 +115,16 @@ function isBrowserWithoutFetchMetadata(request: HttpRequest): boolean {
   return encodings.includes("deflate") || (encodings.includes("identity") && isDirect(request));
 }
 
-/** A browser sends exactly this over HTTP/1.1. Proxies drop the header, or write their own. */
+/**
+ * Whether no proxy seems to be in between. A browser sends exactly this header over HTTP/1.1. Proxies drop it, or write
+ * their own.
+ */
 const isDirect = (request: HttpRequest): boolean => request.header("connection") === "keep-alive";
 
 /**
- * Whether a request may come from a browser on the machine that publishes the agent's port. It may also come from
- * further away, so this is false where a page, which has no token, would get nothing anyway.
+ * Whether a request may come from a browser on the machine that publishes the agent's port, such as the host of its
+ * container. It may also come from further away, so this is false where a page, which has no token, would get nothing
+ * anyway.
  */
 export function isPublishedPort({ config: { acl }, tokens, platform }: Agent, address: string): boolean {
   if (acl.enabled && acl.defaultPolicy === "deny" && tokens.default === "") return false;
