@@ -1,4 +1,5 @@
-// Reads from the platform what a clock of rounds needs at a start.
+// Health checks that run in rounds (`check/round-clock.ts`) must know which round is due when a sleeping agent starts
+// again. This reads what they need from the platform: the offset to the wall clock, and the time of the alarm.
 import type { Waking } from "../check/round-clock.ts";
 import type { Platform } from "../platform.ts";
 

@@ -46,12 +46,14 @@ export class HttpApp {
   #find: (path: string) => PathRoutes | undefined = () => undefined;
   readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
-  /** Null if the configuration changes no header. */
+  /** Adds the configured headers to a reply. Null if the configuration changes no header. */
   readonly #dresser: ((plain: Reply) => Reply) | null;
   readonly #audit: AuditLog | null;
   readonly #cors: Cors;
   readonly #parts: readonly FeaturePart[];
+  /** The features that answer paths outside the API. */
   readonly #answering: readonly FeaturePart[];
+  /** `#handle`, behind the check that refuses a request which names another cluster's ID (`cluster-pin.ts`). */
   readonly #pinned: Serve;
 
   constructor(agent: Agent, parts: readonly FeaturePart[]) {
@@ -152,6 +154,8 @@ export class HttpApp {
     let asked = target === request.target ? request : new Retargeted(request, target);
     let path = pathOf(target);
     let refusal = this.#guard.refusal(asked, path);
+    // `/v1/once/…` is a write whose idempotency key must be honoured. It is served as the same path without `once`, so
+    // the guard checks that path too.
     if (path.startsWith(STRICT_PREFIX)) {
       asked = new StrictRequest(asked);
       path = pathOf(asked.target);
@@ -168,6 +172,9 @@ export class HttpApp {
     return this.#dispatch(path, asked);
   }
 
+  /**
+   * Runs the path's route. If it is unknown, the routes that load on demand are loaded first, and it is tried again.
+   */
   #dispatch(path: string, request: HttpRequest): Reply | Promise<Reply> {
     const found = this.#find(path);
     if (found !== undefined) return (found.serve ??= this.#server(found))(request);
@@ -183,6 +190,7 @@ export class HttpApp {
     return toResponse(await this.receive(new WebRequest(request, () => remoteAddress)));
   }
 
+  /** Builds the function that serves all methods of one path. */
   #server({ path, methods }: PathRoutes): Serve {
     const wildcard = path.endsWith("/*");
     const tailAt = path.length - 1;

@@ -83,8 +83,8 @@ function split(target: string): [path: string, query: QueryString] {
 }
 
 /**
- * An unauthorized caller chooses these texts. Without limits, a few requests would push every other line out of the
- * log.
+ * Limits on the path, headers and parameters in a line. Even an unauthorized client chooses these texts. Without
+ * limits, a few requests would push every other line out of the log.
  */
 const PATH_CHARS_MAX = 1024;
 const TEXT_CHARS_MAX = 256;

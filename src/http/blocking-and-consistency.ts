@@ -28,7 +28,10 @@ export function readOptionsOf({ agent, request, query }: Asked): QueryOptions {
     : { consistency, index, waitMs, ...bound, onGone: (gone) => request.onGone(gone) };
 }
 
-/** The header that answers `?held` with the index that would end such a wait. */
+/**
+ * A runtime sends `?held` to go on with a blocking query that the agent has slept through. This header of the reply has
+ * the index that would end such a wait.
+ */
 export const WAIT_INDEX_HEADER = "X-Proconsul-Wait-Index";
 
 /**

@@ -24,7 +24,10 @@ const SOCKET_BYTES = 64 * 1024;
 /** When an upload's progress is first checked, and how often after that. */
 const FIRST_LOOK_MS = 50;
 const LOOK_MS = 1000;
-/** A client that is still there this long after its body is waiting for the reply. */
+/**
+ * A client that is still connected this long after its body was read counts as waiting for the reply. If it then hangs
+ * up, it has given up.
+ */
 const STAYED_MS = 250;
 /**
  * The agent sees that a client has hung up only after reading its body, and reading every body to find out would leave
@@ -35,6 +38,7 @@ const HANG_UPS_OF_A_STORM = 3;
 /** One HTTP request, as admission control sees it. */
 export class HttpCaller implements Caller {
   isAdmitted = false;
+  /** Its client may have given it up and sent a later write, so it must not land after that one. */
   isOutOfOrder: boolean;
   hasGivenUp = false;
   /** It releases a lock, so its body is the last to be refused. */
@@ -73,7 +77,7 @@ interface Upload extends BodySender {
   /** Stops listening for a hang-up. */
   forget?: (() => void) | undefined;
   timer: Timer | null;
-  /** Its client was still there a while after the body. */
+  /** Its client was still connected `STAYED_MS` after the body was read. */
   hasStayed?: boolean;
   isReleased?: boolean;
 }
@@ -160,7 +164,7 @@ export class RequestBodies implements HeaderRoom {
     return this.#reservedBytes < this.#reservedMax && (!this.#limit.isShedding(now) || this.#limit.hasRoom(now));
   }
 
-  /** Most bodies without a length are small, and must not wait. */
+  /** Reads a body without a `Content-Length`. Most of them are small, and must not wait. */
   async #readUnsized(sender: BodySender, limitBytes: number): Promise<Uint8Array> {
     const { caller } = sender;
     const stream = caller.request.chunks?.(limitBytes);
@@ -244,7 +248,10 @@ export class RequestBodies implements HeaderRoom {
     return body;
   }
 
-  /** A stalled upload keeps only what has arrived. A slow one gives its reservation back if it can wait elsewhere. */
+  /**
+   * Checks an upload's progress after `waitMs`. A stalled one loses its reservation, and counts in `waiting` with only
+   * what has arrived. A slow one moves there with its whole length, if that fits.
+   */
   #watch(upload: Upload, waitMs: number): void {
     const { caller, bytes } = upload;
     const before = caller.request.bufferedBytes ?? bytes;
@@ -267,7 +274,10 @@ export class RequestBodies implements HeaderRoom {
       upload.timer = timers.after(waitMs / 2, () => (upload.timer = timers.after(waitMs / 2, fire)));
   }
 
-  /** A client that left with its body may be a script that never waits, so that alone is no sign of overload. */
+  /**
+   * Decides whether a hang-up is a sign of overload. A client that left right after sending its body may be a script
+   * that never waits, so that alone is no sign.
+   */
   #hungUp(upload: Upload): void {
     const { now } = this.#timers;
     // One that breaks off its upload has not waited for this agent.
@@ -278,6 +288,7 @@ export class RequestBodies implements HeaderRoom {
     this.#hangUps += 1;
   }
 
+  /** Notes that an upload was refused or given up, and starts or prolongs the shedding of load. */
   #lost({ ticket }: Upload): void {
     const { now } = this.#timers;
     if (!this.#limit.isShedding(now)) this.#hangUps = 0;
@@ -312,7 +323,8 @@ export class RequestBodies implements HeaderRoom {
       }
     };
     this.#isDeferred = this.#limit.isShedding(this.#timers.now);
-    // Otherwise the queue would move into the port's backlog, where heartbeats wait too.
+    // While shedding, new connections are accepted first. Otherwise the queue would move into the port's backlog, where
+    // heartbeats wait too.
     if (this.#isDeferred) this.#timers.afterArrivals(start, OVERLOAD_MS);
     else start();
   }
@@ -334,7 +346,10 @@ export class RequestBodies implements HeaderRoom {
     while (this.#isOverdue(this.#queue.oldest)) this.#refuse(this.#queue.oldest!.value);
   }
 
-  /** The client of the oldest is the most likely to have left. */
+  /**
+   * Refuses uploads until the share `waiting` fits. The oldest go first, since their clients are the most likely to
+   * have left.
+   */
   #makeRoom(amongUrgent: boolean): void {
     for (const oldest of this.#uploads) {
       if (this.#waitingBytes <= this.#waitingMax) return;

@@ -20,6 +20,7 @@ type Serve = (request: HttpRequest) => Reply | Promise<Reply>;
 export const clusterIdOf = ({ network, lan }: Agent): string =>
   lan.spoke === null ? network.client.cluster() : (lan.serverMembers[0]?.tags[CLUSTER_TAG] ?? "");
 
+/** True if the cluster's servers keep their data only in memory, as with `-dev`. */
 function isInMemory({ lan }: Agent): boolean {
   const servers = lan.hub === null ? lan.serverMembers : [];
   return servers.length > 0 && servers.every(({ tags }) => tags[DEV_TAG] === "memory");
@@ -43,7 +44,8 @@ export function withClusterPin(agent: Agent, serve: Serve, dress: (reply: Reply)
     // A refused preflight would hide the refusal of the request itself.
     if (pin === null || request.method === "OPTIONS") return serve(request);
     const own = clusterIdOf(agent);
-    // A client that has no pin yet must not begin with a stray server's stale reads.
+    // A stray server has a `fence`, the error with which it refuses requests. It refuses an empty pin too, because a
+    // client that has no pin yet must not begin with a stray's stale reads.
     const fence = agent.role.server?.fence;
     if (fence || (pin.id !== "" && pin.id !== own)) return labelled(dress(errorReply(refusalAt(own, fence), () => {})));
     // A redirect must keep the parameter.

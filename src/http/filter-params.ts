@@ -40,6 +40,9 @@ export function serviceArgs(c: Context, connect: boolean): ServiceArgs {
   };
 }
 
-/** The endpoint that takes these arguments. Only a feature's replacement for it can apply central defaults. */
+/**
+ * With `?merge-central-config`, looks the endpoint up by its name, because a feature may have replaced it. Only that
+ * replacement can apply central defaults.
+ */
 export const merging = <E extends { name: string }>(c: Context, endpoint: E, args: { isMerged?: boolean }): E =>
   args.isMerged ? (c.agent.endpoints.get(endpoint.name) as unknown as E) : endpoint;

@@ -80,6 +80,7 @@ function checkSizes(config: AgentConfig, writes: readonly unknown[]): void {
     throw new OperationalError("payload-too-large", `Transaction is too large (${bytes} > ${max} bytes)`);
 }
 
+/** The most bytes that the values in one call may have together. */
 const txnBytesMax = ({ kvMaxValueBytes, txnMaxRequestBytes }: AgentConfig): number =>
   Math.max(kvMaxValueBytes, txnMaxRequestBytes) * BODY_FACTOR;
 

@@ -53,7 +53,7 @@ import {
 import type { HttpRequest } from "./request.ts";
 import { tokenOf } from "./request-token.ts";
 
-/** The parameters in which the watchers of one list differ. */
+/** Blocking queries for one list differ only in these parameters. Without them, their targets are equal. */
 const BLOCKING = /[?&](?:index|wait|token)=[^&]*/g;
 
 /** What a handler may use of the agent. It holds no data, so a route cannot bypass the endpoints' permissions. */
@@ -77,7 +77,7 @@ export class Context implements Origin {
   readonly query: QueryString;
   /** The rest of the path after a row's `/*`, percent-decoded; "" for other rows. */
   readonly tail: string;
-  /** Answers further requests that this one consists of. The app sets it. */
+  /** The app, for a route such as a batch that makes further requests. The app sets it. */
   api!: { readonly bodies: RequestBodies; handle(request: HttpRequest): Reply | Promise<Reply> };
   /** When the request arrived, on the monotonic clock. */
   startedMs = 0;
@@ -181,7 +181,7 @@ export class Context implements Origin {
       : decodeBody(decoder, body, failed);
   }
 
-  /** Does more work on the decoded body, in turns if that was long. `inSteps` says what `run` must observe. */
+  /** Does more work on the decoded body, in turns if the body was long. `run` must follow the rules of `inSteps`. */
   converted<T>(run: () => T): T | Promise<T> {
     return this.#isLong ? this.#inTurns(inSteps(run, stepOf(turnsOf(this.agent.timers)))) : run();
   }
@@ -351,6 +351,7 @@ export class Context implements Origin {
     return readOptionsOf(this);
   }
 
+  /** Makes the reply for an answer. A huge value is streamed, and any other is encoded whole. */
   #encoded<R>(
     answer: Answer<R>,
     encoding: Encoding<R>,
@@ -383,6 +384,10 @@ export class Context implements Origin {
     return andThen(whole, (ready) => this.#withAge(answer, ready, asked, options, wasAsked));
   }
 
+  /**
+   * Adds the headers for `?cached`, or for `?held`, by which a runtime goes on with a wait that the agent slept
+   * through.
+   */
   #withAge<R>(
     answer: Answer<R>,
     encoding: Encoding<R>,
@@ -400,6 +405,7 @@ export class Context implements Origin {
     return { status: plain.status, body: plain.body, headers: [...plain.headers, WAIT_INDEX_HEADER, index] };
   }
 
+  /** Encodes an answer with the read headers. Where it can, it keeps the reply with the answer, for other requests. */
   #plain<R>(answer: Answer<R>, encoding: Encoding<R>, asked: QueryOptions, options: HandlerReadOptions): Reply {
     const consistency = answer.consistency ?? asked.consistency;
     const effective = options.effectiveConsistency ?? false;

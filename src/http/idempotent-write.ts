@@ -57,11 +57,11 @@ export class IdempotentWrite {
   readonly isStrict: boolean;
   readonly #request: HttpRequest;
   readonly #query: QueryString;
-  /** Empty if it is ignored. */
+  /** The idempotency key. Empty if the write goes on without it. */
   #key = "";
   #startMs: number | null = null;
   #sequence: number | null = null;
-  /** A large tree is deleted by several commands. */
+  /** How many of the write's commands have had a reply. A large tree is deleted by several. */
   #steps = 0;
   /** Added to the start of later steps. */
   #restartedMs = 0;
@@ -147,7 +147,8 @@ export class IdempotentWrite {
 
   #hashed(body: Uint8Array | null): IdempotencyKey {
     const { method, target } = this.#request;
-    // Not the agent's default token, which may differ at the next agent.
+    // The key belongs to the token that the client sent, not to the agent's default token, which may differ at the
+    // agent that gets a repeat.
     const owner = [tokenOf(this.#request, this.#query), this.#key, this.isStrict];
     const what = [method, pathOf(target), this.#query.pairs.filter(([name]) => !INCIDENTAL.test(name))];
     const content = hashOf([owner, what], body);

@@ -12,7 +12,10 @@ import { checkItems } from "./body-limits.ts";
 /** A text this short is not worth counting. */
 const SHORT_CHARS = 4096;
 
-/** An item of a body can be a record of dozens of fields, so a step has fewer items than a turn has rows. */
+/**
+ * How many values one step of decoding handles. An item of a body can be a record of dozens of fields, so a step has
+ * fewer items than a turn has rows.
+ */
 export const stepOf = ({ rowsMax }: TurnScheduler): number => Math.ceil(rowsMax / 8);
 
 /** True if the text may have more values than two steps handle. */
