@@ -10,8 +10,9 @@ for (const isInOrder of [true, false])
     const next = random(7);
     const truth = new Map<string, number>();
     let summary = new KeySummary(0);
-    const under = (prefix: string): [string, number][] => [...truth].filter(([key]) => key.startsWith(prefix));
-    const indexOf = (prefix: string): number => Math.max(0, ...under(prefix).map(([, index]) => index));
+    const under = (prefix: string): string[] => [...truth.keys()].filter((key) => key.startsWith(prefix));
+    const latestOf = (keys: string[]): number => keys.reduce((most, key) => Math.max(most, truth.get(key)!), 0);
+    const indexOf = (prefix: string): number => latestOf(under(prefix));
     for (let step = 1; step <= 1500; step++) {
       const key = `top${next(4)}/${next(200)}/${isInOrder ? next(2) : step}`;
       const index = isInOrder ? step : 1 + next(5000);
@@ -20,13 +21,16 @@ for (const isInOrder of [true, false])
       if (next(50) === 0) summary = new KeySummary(summary.save());
       const part = key.slice(0, 6);
       if (next(100) === 0 && summary.indexOf(part) === undefined) summary.learn(part, indexOf(part));
+      const latest = indexOf("");
       for (const prefix of ["", key.slice(0, 5), part, key.replace(/\d+$/, ""), `top0/${next(200)}/`]) {
-        assert.equal(summary.indexOf(prefix) ?? indexOf(prefix), indexOf(prefix), prefix);
-        const since = Math.max(0, indexOf("") - next(100));
-        const changed = under(prefix).flatMap(([name, at]) => (at > since ? [name] : []));
+        const keys = under(prefix);
+        const wanted = latestOf(keys);
+        assert.equal(summary.indexOf(prefix) ?? wanted, wanted, prefix);
+        const since = Math.max(0, latest - next(100));
+        const changed = keys.filter((name) => truth.get(name)! > since);
         assert.deepEqual(summary.changedAfter(prefix, since) ?? changed.toSorted(), changed.toSorted());
       }
-      assert.equal(summary.latest, indexOf(""));
+      assert.equal(summary.latest, latest);
     }
     for (const busy of ["", "top0/", "top1/", "top2/", "top3/"]) assert.equal(summary.indexOf(busy), indexOf(busy));
     assert.deepEqual(summary.changedAfter("", summary.latest), []);
