@@ -1,5 +1,6 @@
 // A manual clock. Sleepers wake in order, and the work that each one triggers runs before time moves on.
 import type { Clock } from "../../src/client/index.ts";
+import { Heap } from "../../src/util/heap.ts";
 
 /** Enough turns of the microtask queue for a chain of awaits. */
 const TURNS = 30;
@@ -10,6 +11,8 @@ export class FakeClock implements Clock {
   /** The wall clock's offset from the monotonic clock. */
   #epoch: number;
   readonly sleeps: Set<{ until: number; wake(): void }> = new Set();
+  /** The same sleepers, by their deadlines. */
+  #due = new Heap<() => void>();
 
   constructor(epoch = 1_700_000_000_000) {
     this.#epoch = epoch;
@@ -26,6 +29,7 @@ export class FakeClock implements Clock {
         until: this.#now + ms,
         wake: (): void => {
           this.sleeps.delete(sleep);
+          this.#due.cancel(entry);
           signal?.removeEventListener("abort", sleep.wake);
           resolve();
         },
@@ -33,11 +37,18 @@ export class FakeClock implements Clock {
       if (signal?.aborted) return resolve();
       signal?.addEventListener("abort", sleep.wake);
       this.sleeps.add(sleep);
+      const entry = this.#due.push(sleep.until, sleep.wake);
     });
 
   /** Lets time pass without running any timer, as for a process that is stopped. */
   freeze(ms: number): void {
     this.#now += ms;
+  }
+
+  /** Makes all who sleep now sleep for ever, as when a runtime drops the timers of a request that has ended. */
+  dropSleepers(): void {
+    this.sleeps.clear();
+    this.#due = new Heap();
   }
 
   /** Moves only the wall clock, as for a machine that is suspended. */
@@ -47,9 +58,9 @@ export class FakeClock implements Clock {
 
   /** Jumps to the next deadline, and wakes its sleeper. Returns false if nobody sleeps. */
   wakeNext(): boolean {
-    const [next] = [...this.sleeps].sort((one, other) => one.until - other.until);
-    this.#now = Math.max(this.#now, next?.until ?? 0);
-    next?.wake();
+    const next = this.#due.peek();
+    this.#now = Math.max(this.#now, next?.at ?? 0);
+    next?.value();
     return !!next;
   }
 
@@ -57,12 +68,8 @@ export class FakeClock implements Clock {
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await turns();
-    for (;;) {
-      let next: { until: number; wake(): void } | null = null;
-      for (const sleep of this.sleeps) if (sleep.until <= end && sleep.until < (next?.until ?? Infinity)) next = sleep;
-      if (next === null) break;
-      this.#now = Math.max(this.#now, next.until);
-      next.wake();
+    while (this.#due.size > 0 && this.#due.peek()!.at <= end) {
+      this.wakeNext();
       await turns();
       await settle(3);
     }

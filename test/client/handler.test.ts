@@ -181,7 +181,7 @@ test("a replica whose refreshes are all cancelled becomes stale", async () => {
   await clock.advance(100_000);
   assert.equal(replica.lookup().stale, false);
   // The runtime ends the request, and with it the timers.
-  clock.sleeps.clear();
+  clock.dropSleepers();
   await clock.advance(6_000);
   assert.equal(replica.lookup().stale, true);
 });

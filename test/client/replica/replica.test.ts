@@ -453,7 +453,7 @@ test("client cache without a watch: an interrupted storage write does not block 
   void web(options).ready();
   await settle();
   // The runtime has ended that request and cancelled its timers.
-  clock.sleeps.clear();
+  clock.dropSleepers();
   storage.set = set;
   await clock.advance(61_000);
   consul.instances = [{ id: "b" }];
