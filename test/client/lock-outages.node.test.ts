@@ -1,4 +1,5 @@
 // Locks, `lead` and `update` in several copies of a program, while links fail.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClientError, json, type Leadership, LockConflict } from "../../src/client/index.ts";

@@ -1,5 +1,5 @@
 // Some browsers and edge runtimes lack built-ins that Node has. This repeats the client's tests without them.
-// Runner: 0.25 cores, own process
+// Runner: 0.25 cores, own process, repeats
 
 export {};
 

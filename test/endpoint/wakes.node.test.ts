@@ -1,4 +1,5 @@
 // For every query of the core and the features: a write wakes those whose answer it changes, and no stranger.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { callableEndpoints } from "../../scripts/whole-api.ts";

@@ -1,5 +1,6 @@
 // The direct path for reads of one row. A server takes it only while its cache is crowded, so each test asks two equal
 // agents, of which one has such a cache.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { features } from "../../src/features/all.ts";

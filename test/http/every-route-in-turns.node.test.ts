@@ -1,5 +1,6 @@
 // Asks every route that reads, against a store that is large beside a turn, and counts what one turn of the event loop
 // handles. A new route is included by itself.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HEADERS, populate, SETTINGS } from "../../scripts/reference/sample-requests.ts";

@@ -1,4 +1,5 @@
 // For every route that reads: work ends when its client has left, whenever that happens.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";

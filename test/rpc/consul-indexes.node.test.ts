@@ -1,4 +1,5 @@
 // Consul's indexes (`src/endpoint/consul-indexes.ts`) across agents and restarts, on virtual time.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { Cluster, type Node } from "../server/cluster.ts";

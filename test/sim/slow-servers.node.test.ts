@@ -1,4 +1,5 @@
 // Whole agents with the default timings keep a slow leader, and replace a dead one. Virtual time excludes machine noise.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Random } from "../../src/util/random.ts";

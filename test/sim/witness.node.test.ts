@@ -1,4 +1,5 @@
 // Measures how long writes stall when one of two servers with a witness dies. Virtual time excludes machine noise.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";

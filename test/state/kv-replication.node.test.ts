@@ -1,5 +1,6 @@
 // Key replication between stores, without a network: what a source sends, and how a target applies it. Stores that
 // receive the same writes must converge, in any order.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KVKind } from "../../src/replicator/kv.ts";

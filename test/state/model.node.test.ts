@@ -1,6 +1,7 @@
 // Runs random commands on the store and on a naive model, and compares results, answers, indexes, wake-ups, changes,
 // snapshots and hashes. A failure names its seed and step.
 
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Change, topicsOf } from "../../src/state/change.ts";

@@ -1,5 +1,6 @@
 // Operator tasks on a running datacenter, on virtual time: removing servers, leaving and rejoining, and restoring
 // snapshots while sessions and blocking queries are active.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster, type Node } from "../../server/cluster.ts";

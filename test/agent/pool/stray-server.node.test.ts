@@ -1,4 +1,5 @@
 // A server returns empty and bootstraps a cluster of its own. test/sim/small-clusters has every mix of servers.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { CLUSTER_ID_BLOB } from "../../../src/agent/pool/cluster-id.ts";

@@ -1,4 +1,5 @@
 // Voters return with empty disks, under their old names and addresses. All advice must lead to the one that has the data.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { FakeIo } from "../../cli/fake-io.ts";

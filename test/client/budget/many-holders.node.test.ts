@@ -1,4 +1,5 @@
 // A process with many locks and registrations, whose agent is far away.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "../../../src/client/index.ts";

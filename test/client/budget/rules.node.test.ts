@@ -1,4 +1,5 @@
 // The client's four rules, on random days. `SEED=7` runs one day, and `SEEDS=1000` many.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConnectionBudget } from "../../../src/client/budget/budget.ts";

@@ -1,4 +1,5 @@
 // Locks, registrations and replicas of a client with `addresses`, against three whole servers on a virtual clock.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { type ClientOptions, createClient, text } from "../../../src/client/index.ts";

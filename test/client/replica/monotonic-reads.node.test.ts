@@ -1,4 +1,5 @@
 // Readers that move between real servers, of which one is cut off.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { createClient, watch } from "../../../src/client/admin.ts";

@@ -1,4 +1,5 @@
 // Many reads, keys or clients in one process neither use up an agent's connections nor keep a reader waiting.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClientFetch, createClient, text } from "../../../src/client/index.ts";

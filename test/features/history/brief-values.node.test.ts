@@ -1,4 +1,5 @@
 // In a flood, the journal skips the large values that lasted only seconds, and says so.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "../../../src/client/admin.ts";

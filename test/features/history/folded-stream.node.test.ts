@@ -1,4 +1,5 @@
 // /v1/watch/changes?fold, whose state busy keys do not fill.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { JournalRow } from "../../../src/types/journal.ts";

@@ -1,4 +1,5 @@
 // A history list says so if the full journal has dropped changes from its time.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { aclOn, as, newToken, readKeys } from "../../agent/acl/fixture.ts";

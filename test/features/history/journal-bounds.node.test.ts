@@ -1,4 +1,5 @@
 // What the journal gives up, and what it must not: hot records, a full disk and wrong clocks.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "../../../src/client/admin.ts";

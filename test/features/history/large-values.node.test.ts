@@ -1,4 +1,5 @@
 // A flood of large values gives way in the journal, and costs it little.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crowdedHistory } from "../../../src/doctor/history-check.ts";

@@ -1,4 +1,5 @@
 // Whole agents under more requests than they can answer.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FORWARD_PATH } from "../../../src/rpc/forward/forward-request.ts";

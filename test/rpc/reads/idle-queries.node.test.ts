@@ -1,4 +1,5 @@
 // Idle watches across a link to a Worker are cheap, and still hear of everything.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { testConfig } from "../../support/agent.ts";

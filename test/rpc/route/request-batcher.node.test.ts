@@ -1,4 +1,5 @@
 // A client agent forwards the small requests of one turn together, and a follower its writes.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { decode, encode } from "../../../src/codec/value.ts";

@@ -1,5 +1,6 @@
 // A store backed by an object's SQLite must match the in-memory store in records, indexes, hash and answers. This must
 // hold after any reads, and after reopening.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";

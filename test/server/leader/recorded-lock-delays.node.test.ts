@@ -1,4 +1,5 @@
 // Lock delays across elections, restarts and restores, on the virtual clock.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { encode } from "../../../src/codec/value.ts";

@@ -1,4 +1,5 @@
 // Alerts in the simulator. `npm run sim -- --alerts --seed N --seconds 60 --servers 3 --ops 10` replays such a run.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";

@@ -1,4 +1,5 @@
 // The client in the simulator, as with `npm run sim -- --apps`.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";

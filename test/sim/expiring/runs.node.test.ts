@@ -1,4 +1,5 @@
 // Expiring keys and counters in the simulator, as with `npm run sim -- --expiring`.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";

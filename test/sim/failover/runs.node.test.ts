@@ -1,4 +1,5 @@
 // Clients with several addresses in the simulator, as with `npm run sim -- --failover`.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";

@@ -1,4 +1,5 @@
 // Mixed values of `bootstrap_expect` in the simulator, as with `npm run sim -- --forming`.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";

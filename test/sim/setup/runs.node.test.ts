@@ -1,4 +1,5 @@
 // Invitations and renewals in the simulator. `npm run sim -- --setup --seed N --seconds 40` replays such a run.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";

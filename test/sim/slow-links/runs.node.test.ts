@@ -1,4 +1,5 @@
 // Thin and far links in the simulator, as with `npm run sim -- --slow-links`.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../faults/table.ts";

@@ -1,4 +1,5 @@
 // Invalid parameter values must be refused with a message or ignored. They must never cause an internal error.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { routes } from "../../../scripts/whole-api.ts";

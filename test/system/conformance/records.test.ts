@@ -1,5 +1,6 @@
 // What is written is read back equal, for every kind of record. `scripts/compare-records.ts` writes the same records to
 // a real Consul.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Random } from "../../../src/util/random.ts";

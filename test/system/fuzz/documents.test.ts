@@ -1,3 +1,4 @@
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Random } from "../../../src/util/random.ts";

@@ -1,4 +1,5 @@
 // URLs, TTLs and maintenance beside servers of 0.8.0. Where an agent of 0.8.0 gets the same request, it shows the fault.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { createAgent } from "../../../src/index.ts";

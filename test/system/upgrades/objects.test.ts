@@ -1,5 +1,6 @@
 // Upgrading a Worker must preserve all data that any release wrote to its objects, and give the same answers. The
 // Worker and its objects run in this process on the recorded tables, with the clock set to the recording time.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";
 import { DatacenterObject } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";

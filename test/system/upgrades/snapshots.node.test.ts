@@ -1,4 +1,5 @@
 // The snapshot file of every release, in each format version, restores whole into a new datacenter.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../support/agent.ts";

@@ -1,4 +1,5 @@
 // A script that writes without waiting for replies gets far ahead of the agent, and must not meet the client's limit.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";

@@ -1,5 +1,6 @@
 // Tries every kind of damage to the log files. Damage that a crash can explain is truncated, and the log stays usable.
 // Anything else throws `LogDamaged`. Loading must never return a log that differs from what was written.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogDamaged } from "../../../../runtimes/node/storage/log-damaged.ts";

@@ -1,5 +1,6 @@
 // Cuts the power after every disk operation. Each cut loses a suffix or a subset of the unsynced changes, or tears the
 // last write. Recovery must keep every acknowledged call, and each pending call must be complete or absent.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogStoreOptions } from "../../../../runtimes/node/storage/log-store.ts";
