@@ -69,7 +69,9 @@ export class Machine {
 
   /** The flags that let many machines share this host. */
   get flags(): string[] {
-    return [`-node=${this.name}`, `-bind=${this.host}`, `-data-dir=${this.dataDir}`, ...portFlags(this.ports)];
+    // A test may add a port that has no flag, such as the gateway's.
+    const ports = portFlags(Object.fromEntries(PORTS.map((name) => [name, this.ports[name]!])));
+    return [`-node=${this.name}`, `-bind=${this.host}`, `-data-dir=${this.dataDir}`, ...ports];
   }
 
   /** What the agent has printed since its last start. */
