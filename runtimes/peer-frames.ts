@@ -37,7 +37,10 @@ export const PACED_CALL_BYTES_MAX: number = 8 * 1024 * 1024;
 const HEAD_BYTES = 5;
 const LENGTH_BYTES = 4;
 const FRAME_BYTES_MAX = CALL_BYTES_MAX + 1024;
-/** A frame's chunks stay apart if the first has the head and any path, and they have this size on average. */
+/**
+ * A frame that arrives in several chunks is passed on without joining them, if the first chunk is large enough for the
+ * head and any path, and the chunks have `CHUNK_BYTES_MIN` on average.
+ */
 const FIRST_CHUNK_BYTES_MIN = LENGTH_BYTES + HEAD_BYTES + 256;
 const CHUNK_BYTES_MIN = 4096;
 const NO_REST: readonly Uint8Array[] = [];

@@ -43,7 +43,7 @@ interface Message {
   readonly subject?: string | undefined;
 }
 
-/** Picks the calls that one with this subject must not overtake. */
+/** Picks the queued calls that a write must not overtake, because their subjects (what they change) overlap its own. */
 const overlapping =
   (own: string) =>
   ({ subject }: Message): boolean =>
@@ -59,7 +59,10 @@ export class PeerLink {
   readonly #queue: PacedQueue<Message>;
   #parts: Uint8Array[] = [];
   #bytes = 0;
-  /** The newest mark and echo that have arrived since the last write, or 0. */
+  /**
+   * The newest mark and echo that have arrived since the last write, or 0. A mark asks the other end to confirm what it
+   * has read, and an echo confirms it.
+   */
   #mark = 0;
   #echo = 0;
   #isBlocked = false;
@@ -197,6 +200,7 @@ export class PeerLink {
     else this.#frame(path.length === 0 ? ANSWER : CALL, id, path, piece);
   }
 
+  /** Schedules a write for the end of this turn, unless one is scheduled or the sink is full. */
   #arm(): void {
     if (this.#bytes > WAITING_BYTES_MAX) this.close("the peer is not reading from the stream");
     if (this.#isArmed || this.#isBlocked || this.isClosed) return;

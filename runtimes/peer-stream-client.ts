@@ -1,5 +1,6 @@
-// The caller's end of a stream. It reports the progress of its calls, and their trackers decide when they have failed.
-// A silent stream is closed, and its pending calls have an unknown outcome, as on a broken connection.
+// The caller's end of a stream: one connection that carries many calls to another agent. It reports each call's
+// progress to the call's `CallTracker`, which decides when the call has failed. A silent stream is closed, and its
+// pending calls have an unknown outcome, as on a broken connection.
 import type { CallCarrier, CallKind, CallTracker, LinkMeter, OutgoingConnection } from "../src/platform.ts";
 import { overlaps, WriteOrder } from "../src/rpc/link/write-order.ts";
 import { OperationalError } from "../src/types/error.ts";
@@ -124,7 +125,10 @@ export class PeerStream {
   readonly #waiting = new Set<() => void>();
   /** The calls in flight as separate requests. */
   requests = 0;
-  /** The writes that are not on the stream. It keeps the order of the others itself. */
+  /**
+   * Keeps the order of the writes that wait, or go as separate requests. The stream itself orders those that it
+   * carries.
+   */
   readonly order: WriteOrder = new WriteOrder();
   /** Null unless the stream is open and has a channel binding. */
   connection: OutgoingConnection | null = null;
@@ -284,8 +288,8 @@ export class PeerStream {
     this.#end(id, pending);
     link.cancel(id);
     pending.reject(this.#error("timeout", "no answer in time"));
-    // If nothing arrives, packets are being lost and a new connection may do better. Requests would not survive that,
-    // while the other kinds are repeated.
+    // If nothing arrives, packets are being lost and a new connection may do better. But closing fails every pending
+    // call. Control and bulk calls are repeated, and requests are not, so their stream stays open.
     if (this.#kind !== "request" && pending.quietMs >= (this.#meter?.silenceMs(undefined, 0) ?? 0))
       link.close("a call timed out and the stream was silent");
   }

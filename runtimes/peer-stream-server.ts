@@ -1,4 +1,5 @@
-// The listener's end of a stream. Passes each call to the agent and sends the replies in the order they finish.
+// The listener's end of a stream: one connection that carries many calls from another agent. Passes each call to the
+// agent and sends the replies in the order they finish.
 import { MESSAGE_PATH } from "../src/rpc/wire/raft-message-sender.ts";
 import { concat, lengthOf } from "../src/util/bytes.ts";
 import { borrow, giveBack } from "../src/util/spare-buffers.ts";
@@ -39,7 +40,10 @@ interface Arriving {
   destroy(error: Error): void;
 }
 
-/** Raft copies what it keeps of a call. Other handlers may keep views. */
+/**
+ * Joins the pieces of a call. Raft copies what it keeps, so its calls can use a borrowed buffer that is reused
+ * afterwards. Other handlers may keep views of the body.
+ */
 const joinCall = (path: string, pieces: readonly Uint8Array[]): Uint8Array =>
   path === MESSAGE_PATH ? concat(pieces, borrow(lengthOf(pieces))) : concat(pieces);
 

@@ -64,7 +64,7 @@ export class Visitors {
   readonly #agent: Agent;
   readonly #held: HeldRequests;
   readonly #handle: RunningAgent["handle"];
-  /** Ends each request or body in flight. The value says whether a stop waits for it. */
+  /** A function that ends it, for each request or streamed body in flight. The value is true if a stop waits for it. */
   readonly #open = new Map<() => void, boolean>();
   #isStopping = false;
 

@@ -14,7 +14,10 @@ const BLOCKING = /[?&](?:index=0*[1-9]|hash=[^&])/;
 export const isBlocking = ({ method, target }: Pick<HttpRequest, "method" | "target">): boolean =>
   method === "GET" && target.includes("?") && BLOCKING.test(target);
 
-/** The first of two values counts, and a wait of 0 would mean the default. */
+/**
+ * The same request with a wait of 1 ms, since 0 would mean the default. It goes first in the query string, because the
+ * first of two `wait` parameters counts.
+ */
 const withoutWait = (request: HttpRequest): HttpRequest =>
   new Retargeted(request, request.target.replace("?", "?wait=1ms&"));
 

@@ -17,7 +17,7 @@ import { openLogStore } from "./storage/log-store.ts";
 
 /** How long to wait for answers. An older agent that stays silent is refused later, if need be. */
 const WAIT_MS = 2000;
-/** Each one answers with the whole pool. */
+/** How many members of a list of addresses are asked. A few are enough, because each answers with the whole pool. */
 const MEMBERS_ASKED = 8;
 
 /** Comes last, so that keys and certificates are loaded. */

@@ -15,7 +15,10 @@ export const LARGE_COMMANDS: readonly string[] = [
   "validate",
 ];
 
-/** The name of the large command that these arguments run, or null. A list of commands loads all of them. */
+/**
+ * The name of the large command that these arguments run, or null. Help that lists commands loads all of them, so it
+ * counts as a large command named "help".
+ */
 export function largeCommand(args: readonly string[]): string | null {
   const name = LARGE_COMMANDS.find((each) => each.split(" ").every((word, at) => word === args[at])) ?? null;
   const asksHelp = /^(?:-h|--?help)$/.test(args.at(-1) ?? "-h");

@@ -52,13 +52,14 @@ export interface StorageTarget {
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 10_000;
 /**
- * No attempt begins later than this, not counting the time in which data moved. A late write could replace a newer one,
- * so writes give up sooner.
+ * No attempt begins later than this after the first, not counting the time in which data moved. A late write could
+ * replace a newer one, so writes give up sooner.
  */
 const READ_RETRY_MS = 120_000;
 const WRITE_RETRY_MS = 20_000;
+/** The statuses of transient failures, after which a request is repeated. */
 const PASSING_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
-/** S3 gives these with status 400 or 409. */
+/** S3's codes for transient failures that come with status 400 or 409. */
 const PASSING_CODES = /<Code>(?:RequestTimeout|BadDigest|IncompleteBody|ConditionalRequestConflict|OperationAborted)</;
 
 /** @throws Error with the server's message. */
@@ -95,7 +96,10 @@ export async function send(sender: StorageSender, target: StorageTarget, request
   }
 }
 
-/** One attempt. It sets `movingMs` to the part of its time that its bytes account for, at the lowest rate. */
+/**
+ * One attempt. It sets `movingMs` to the time that its bytes would need at the lowest allowed rate, or to the time it
+ * has taken if that is less.
+ */
 async function exchange(
   { fetch, link }: StorageSender,
   target: StorageTarget,

@@ -83,7 +83,7 @@ const drivers: Readonly<Record<string, Driver>> = {
   "rediss:": { name: "redis", peer: "ioredis", options: redis },
 };
 
-/** A cache must fail soon. */
+/** How often an HTTP request is sent at most. It is low, because a cache must fail soon. */
 const ATTEMPTS = 3;
 
 function redis(url: URL): Record<string, unknown> {

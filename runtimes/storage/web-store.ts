@@ -33,7 +33,7 @@ export function webStore(place: string, sender: StorageSender): ClientStorage {
     url.username = url.password = "";
     return send(sender, { url, followsRedirects: true }, { ...request, headers: { ...headers, ...login } });
   });
-  // 0.1.0 wrote nothing to URLs with a query string.
+  // Reads fall back to the escaped names that version 0.1.0 used. It wrote nothing to URLs with a query string.
   return query === "" ? withEscaped(store) : store;
 }
 

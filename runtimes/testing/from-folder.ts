@@ -52,7 +52,7 @@ export async function startFromFolder(
   const files = await folderFiles();
   const dir = typeof folder === "string" ? folder : (await builtin("url")).fileURLToPath(folder);
   const { stack, problems } = await readFolder(files, dir, { env, variables: process.env });
-  // It has no cause, because that may quote a secret.
+  // The error has no `cause`, because the original error may quote a secret that the message masks.
   const refusal = (error: unknown): Error =>
     new OperationalError(
       "invalid-request",

@@ -8,7 +8,10 @@ import type { RuleCache } from "./rule-cache.ts";
 import type { RuleSet, RuleSettings } from "./rule-set.ts";
 import { type RuleOrigin, ruleSourcesInSteps, type TokenRecords } from "./rule-sources.ts";
 
-/** Roles multiply with policies, so an explanation cites only the first rules of each sort. */
+/**
+ * A rule can reach a token through many roles and policies. So an explanation cites at most this many deciding rules,
+ * and as many overridden ones. Long rules are limited by their characters too.
+ */
 const CITED_MAX = 100;
 const CITED_CHARS_MAX = 16_384;
 /**
@@ -24,7 +27,7 @@ export interface CitedRule extends RuleOrigin {
   readonly rule: string;
 }
 
-/** Why a need is met or not. It is plain data. */
+/** Why a need (a permission that a request requires) is met or not. It is plain data. */
 export interface Explanation {
   readonly isAllowed: boolean;
   /** The first alternative that is met, or else the need itself. */
@@ -81,6 +84,7 @@ export function* explain(
 interface Decision {
   readonly isAllowed: boolean;
   readonly need: Need;
+  /** True if the need takes no rule: listing keys while `enable_key_list_policy` is off. */
   readonly isWaived: boolean;
   /** Undefined if a setting decides. */
   readonly winner: Rule | undefined;

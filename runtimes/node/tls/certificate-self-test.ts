@@ -22,6 +22,7 @@ export async function certificateWarnings({ internalRpc, https }: TlsState): Pro
   return warnings.filter((warning) => warning !== null);
 }
 
+/** The warning for one profile's certificate, or null. With `isClient`, it is also tried as a client certificate. */
 async function trial(profile: Profile, isClient: boolean): Promise<string | null> {
   const { pair, settings } = profile;
   if (pair === null) return null;

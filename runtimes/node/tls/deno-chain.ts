@@ -7,7 +7,9 @@ import { type DerValue, derValues, nameConstraintsOf, type TlsRole, violation, w
 import { KEEPS_ODD_ENCODINGS, REFUSES_CA_AS_LEAF, SKIPS_CHAIN_RULES } from "../workarounds.ts";
 
 const CHAIN_MAX = 10;
-/** Certificates that share a name and a key can be put in very many orders. */
+/**
+ * The most partial paths that are followed. Certificates that share a name and a key can be put in very many orders.
+ */
 const LINKS_MAX = 100;
 
 const NOT_SIGNED = `its certificate is not signed by a trusted CA${KEEPS_ODD_ENCODINGS ? ", or has version 1 or an odd encoding, which cannot be checked on Deno" : ""}`;

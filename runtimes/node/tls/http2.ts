@@ -47,7 +47,8 @@ export function http2Server(handle: Handle, options: HttpListenerOptions): (sock
     (request) => (isHeartbeat(request.method, request.target) ? handle(request) : busy),
     options,
   );
-  // Without a GOAWAY, the client would try again on the same connection.
+  // `refusing` serves dismissed connections, and answers all but heartbeats with 429. It closes the session after the
+  // first request: without a GOAWAY, the client would try again on the same connection.
   refusing.on("session", (session) =>
     session.once("stream", (stream) => stream.once("close", () => setImmediate(() => session.close()))),
   );
@@ -85,7 +86,7 @@ function serverOf(handle: Handle, options: HttpListenerOptions): Http2Server {
   return server;
 }
 
-/** Counts large headers until their stream closes, if there is room. */
+/** Counts large headers against the memory that `room` allows, until their stream closes. False if they do not fit. */
 function fits(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, room: HeaderRoom | undefined): boolean {
   let bytes = -SMALL_HEADERS_BYTES;
   for (const name in headers) bytes += name.length + String(headers[name]).length;

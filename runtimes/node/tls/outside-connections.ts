@@ -9,7 +9,10 @@ import { openTrusted } from "./trust.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
 
-/** The time in which a pool's connection must open. No request's signal reaches it before that. */
+/**
+ * The time in which a connection of a pool, an `https.Agent`, must open. A request's signal cannot abort it before
+ * that.
+ */
 const OPENING_MS = 30_000;
 
 /** Resolves when the server is verified. @param signal ends the attempt, but not the open connection. */

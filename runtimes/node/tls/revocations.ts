@@ -5,7 +5,7 @@ import type { X509Certificate } from "node:crypto";
 import { GENERATION_URI } from "../../../src/rpc/seal/tls-policy.ts";
 import { hasSigned } from "./deno-chain.ts";
 
-/** `AgentTrust`, parsed. */
+/** `AgentTrust`, parsed: the current agent CAs, the replaced ones, and the lowest generation that is still valid. */
 export interface Revocations {
   readonly authorities: readonly X509Certificate[];
   readonly retired: readonly X509Certificate[];
@@ -28,7 +28,7 @@ export function trustedRoots(configured: readonly X509Certificate[], trust: Revo
   return [...configured.filter((root) => !isRetired(root, trust)), ...added];
 }
 
-/** Servers sign no certificate for longer. */
+/** Servers issue no certificate that is valid for longer, so a longer one was signed by hand. */
 const ISSUED_MS_MAX = 31 * 24 * 3_600_000;
 
 /**
