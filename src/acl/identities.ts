@@ -5,7 +5,9 @@ import { quote } from "../util/quote.ts";
 import { IDENTITY_NAME_HINT, isIdentityName } from "./name-rules.ts";
 import { POLICY_TEMPLATES, templateProblem } from "./templates.ts";
 
-/** The grants that need no stored record. */
+/**
+ * Service identities, node identities and templated policies. Unlike a link to a policy, they need no stored record.
+ */
 export type Identities = Omit<AclGrants, "Policies">;
 
 /**

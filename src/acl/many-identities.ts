@@ -9,10 +9,10 @@ import type { Resource } from "./rights.ts";
 import type { NamedRules } from "./rule-index.ts";
 import { hasRules, NAME, POLICY_TEMPLATES } from "./templates.ts";
 
-/** Up to this many are compiled like policies. */
+/** A token with up to this many identities has them compiled like policies, without `ManyIdentities`. */
 export const FEW_IDENTITIES = 256;
 
-/** A template's rule, whose name starts with the variable, and the variable's values. */
+/** A template's rule whose name is the variable `{{.Name}}` plus `suffix`, and the values that the variable takes. */
 interface Pattern {
   readonly rule: Rule;
   readonly suffix: string;

@@ -51,7 +51,10 @@ export class PolicyText {
     }
   }
 
-  /** Consul compares names as bytes, so an escape can stand for a part of a character. That could drop a limit. */
+  /**
+   * Refuses a name whose escapes, such as `\xc3`, stand for a part of a character. Consul compares names as bytes, so
+   * such a rule can match there. Here it would not, which could drop a limit.
+   */
   refuseBrokenNames(rules: readonly { name: string; text: string }[]): void {
     if (this.#isJson) return;
     const odd = [

@@ -33,7 +33,10 @@ const NAMED: readonly Resource[] = ["agent", "event", "key", "node", "query", "s
 const UNNAMED: readonly Resource[] = ["acl", "keyring", "mesh", "operator", "peering"];
 const KINDS = new Map(NAMED.flatMap((each) => [each, `${each}_prefix`].map((kind) => [kind, each])));
 const RANKS: Readonly<Record<Disposition, number>> = { read: 1, list: 2, write: 3, deny: 4 };
-/** Among levels with capitals, Consul keeps the one that it meets first. That may be the weakest, so it wins here. */
+/**
+ * The ranks of levels written with capitals, such as "Read". Among those, Consul keeps the one that it meets first.
+ * That may be the weakest, so the weakest wins here.
+ */
 const RANKS_WITH_CAPITALS: Readonly<Record<Disposition, number>> = { write: -6, list: -5, read: -4, deny: 4 };
 
 /** Every resource that a need can name. */

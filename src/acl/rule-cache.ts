@@ -14,6 +14,7 @@ const IDENTITY_CHARACTERS = 8;
 /** Up to this many identities are collected in one turn. */
 const IDENTITIES_AT_ONCE = 8192;
 
+/** The `ManyIdentities` of a token, which may still be being built over several turns. */
 interface Collected {
   readonly key: string;
   readonly work: SharedWork<ManyIdentities>;
@@ -100,7 +101,7 @@ export class RuleCache {
 
   *#prepare(collected: Collected): Work<void> {
     yield* collected.work.join();
-    // Others may have pushed it out meanwhile.
+    // Other tokens may have pushed the entry out of the cache during the work.
     this.#byLists.set(collected.key, collected);
   }
 

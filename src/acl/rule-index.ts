@@ -9,7 +9,10 @@ interface Prefix {
   readonly parent: Prefix | undefined;
 }
 
-/** Rules for exact names that are made on demand. They differ only in their names. */
+/**
+ * Rules for exact names that are made on demand, for a token with very many identities. They differ only in their
+ * names, so `sample` shows the access and rank of all.
+ */
 export interface NamedRules {
   readonly sample: Rule;
   forName(name: string): Rule | undefined;

@@ -14,6 +14,7 @@ export interface RuleSettings {
   readonly enableKeyListPolicy: boolean;
 }
 
+/** True for the resources that take the `operator` rule if they have none of their own. */
 const followsOperator = (resource: Resource): boolean => resource === "mesh" || resource === "peering";
 
 /** Drops each rule that only limits access to reading, if nothing would allow reading without it. */
@@ -28,7 +29,7 @@ function withoutIdleLimits(rules: ParsedPolicy, allowsByDefault: boolean): Parse
 
 /** Decides whether a `Need` is met. Immutable. */
 export class RuleSet {
-  /** The fingerprint covers the token's identities in all datacenters. */
+  /** True if the fingerprint covers the token's identities in all datacenters, as it does with `ManyIdentities`. */
   readonly coversIdentities: boolean;
   readonly keyRules: readonly Rule[];
   readonly #indexes = new Map<Resource, RuleIndex>();
@@ -78,7 +79,10 @@ export class RuleSet {
     return need.or !== undefined && this.meets(need.or);
   }
 
-  /** The rule for another spelling of the name that refuses a need which ignores case. */
+  /**
+   * For a need that ignores case, and is otherwise allowed: the rule that denies the name in another case. For example,
+   * a rule that denies `web` refuses the registration of `Web`.
+   */
   againstOtherCase({ resource, name, access, ignoresCase }: Need): Rule | undefined {
     if (ignoresCase !== true || !this.allows(resource, name, access)) return undefined;
     return this.#indexes.get(resource)?.denialInAnyCase(name);

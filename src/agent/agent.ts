@@ -87,6 +87,7 @@ export class Agent implements Topology {
   readOnlyStore: StateStore | null = null;
   /** It has begun to hand over or leave, so it reports that it is not ready. */
   isStopping = false;
+  /** Once it is stopping, it still serves until this time, to honour the configured shutdown delay. */
   #servesUntilMs = -Infinity;
   /** It has promised apps not to leave before this time, so that they can move their registrations. */
   staysUntilMs: number = -Infinity;

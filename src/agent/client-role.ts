@@ -9,7 +9,7 @@ import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts"
 import { serverTags } from "./pool/member-tags.ts";
 import type { AgentRole } from "./role.ts";
 
-/** An older round trip is forgotten, so that a server that was only slow gets another chance. */
+/** A server's round-trip time is forgotten after this long, so that one that was only slow gets another chance. */
 const MEASURED_MS = 600_000;
 
 /** The parts of the agent that the role uses. */

@@ -11,7 +11,9 @@ import { Tail } from "../util/tail.ts";
 
 /** A longer body is taken for endless. Reading it until the timeout would keep the agent's one thread busy. */
 const READ_BYTES_MAX = 64 * 1024 * 1024;
-/** The least that a chunk counts for, which limits the time that a flood of short ones takes. */
+/**
+ * Each chunk counts as at least this many bytes toward `READ_BYTES_MAX`, so that a flood of short ones ends soon too.
+ */
 const CHUNK_COST = 1024;
 /** Chunks that have already arrived are read without a break, so other work gets a turn after this many. */
 const TURN_CHUNKS = 2048;

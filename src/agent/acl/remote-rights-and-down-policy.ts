@@ -17,7 +17,7 @@ const SECRET_CHARS_MAX = 8192;
 const UNRESOLVED_TTL_MS = 1000;
 /** How long `extend-cache` waits for a refresh before it uses the cached rights. DNS clients give up after 5 s. */
 const WAIT_MS_MAX = 2000;
-/** The accessor of every token while the other agent has no ACLs. */
+/** The accessor of every token while ACLs are not active on the server that resolves them. */
 export const INACTIVE_ACCESSOR = "acls-not-active";
 
 /** The dependencies of `RemoteRights`. */

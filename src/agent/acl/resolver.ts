@@ -1,5 +1,5 @@
-// Turns tokens into rights for the gate. It picks the source: the `agent_recovery` token, the server's own store, or
-// another agent. See DESIGN.md.
+// Turns tokens into rights for the `Gate`, which checks the permissions of requests. It picks the source: the
+// `agent_recovery` token, the server's own store, or another agent. See DESIGN.md.
 import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
 import { secretHash } from "../../acl/hash.ts";
 import { aclNotBootstrapped, aclNotFound } from "../../acl/permission-denied.ts";
@@ -30,8 +30,9 @@ import { cacheShare } from "../../util/memory-budget.ts";
 const ROOT_NAMES: readonly string[] = ["allow", "deny", "manage"];
 /** The minimum time to live for cached reads. Without it, `role_ttl = 0` would make every such read cost a call. */
 const CACHED_TTL_MIN_MS = 1000;
-/** The memory of one entry of the rule cache, and how many it has at most. */
+/** The bytes that one entry of the rule cache is assumed to take. */
 const RULES_BYTES = 8192;
+/** The most entries that the rule cache has. */
 const RULES_MAX = 4096;
 const OPERATOR_RULE = 'operator = "write"';
 /** What it takes to see why a server has no leader: its members, metrics and log. */
@@ -73,7 +74,7 @@ export class TokenResolver implements RightsResolver {
   #operator: TokenRights | null = null;
   /** The rights of `initial_management` before the server has caught up, for a recovery. */
   #rescuer: TokenRights | null = null;
-  /** Set once a token was asked about before the server had caught up. */
+  /** The rights of tokens that cannot be checked before the server has caught up. Null until one is asked about. */
   #unloaded: TokenRights | null = null;
 
   constructor(agent: ResolverAgent, fetch: FetchToken) {

@@ -37,7 +37,10 @@ export class StoreRights {
   #isInitialized = false;
   #primary: string | null = null;
   #initializeByMs: number | null = null;
-  /** Whether the log that this server started with may take rights away. Null until that is needed. */
+  /**
+   * Whether the log that this server started with may take rights away. If so, no token in the store is trusted until
+   * the server has caught up. Null until that is needed.
+   */
   #mayRevoke: boolean | null = null;
 
   constructor(host: StoreRightsHost) {

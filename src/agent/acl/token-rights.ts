@@ -90,6 +90,7 @@ export class TokenRights implements Rights {
     return this.#rules.keyRules;
   }
 
+  /** True while somebody watches these rights, so that a cache does not evict them. */
   get isPinned(): boolean {
     return this.#watchers.size > 0;
   }

@@ -1,4 +1,5 @@
-// What the actions of an agent have in common.
+// What the actions of an agent have in common. An action is an endpoint that runs code on an agent, such as a reload,
+// and is neither a query of the store nor a command in the log.
 import type { Need, Rights } from "../../acl/rights.ts";
 import { keep } from "../../endpoint/acl-filter.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
@@ -11,7 +12,7 @@ export type AgentAction<A, R> = ActionEndpoint<A, R, Agent>;
 
 type Placement = Pick<AgentAction<unknown, unknown>, "kind" | "at" | "isWrite" | "gateway">;
 
-/** No gateway passes on a call to such an action. */
+/** The `gateway` of an action that cannot be called through a datacenter gateway. */
 const UNREACHABLE = { route: null, values: null };
 
 /** Reads from the agent that was asked. */
@@ -28,7 +29,7 @@ export interface Listing<T> {
   readonly isFiltered?: boolean;
 }
 
-/** Builds the `visible` of an action that returns a listing. */
+/** Builds an action's `visible`, which removes the rows of its listing that the token may not see. */
 export function visibleRows<L extends Listing<unknown>>(
   isVisible: (row: L["rows"][number], rights: Rights) => boolean,
 ): (listing: L, rights: Rights) => L {

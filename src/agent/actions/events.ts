@@ -18,7 +18,8 @@ export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
   isWrite: true,
   name: "event.fire",
   gateway: { route: "/v1/event/fire/*", values: null },
-  // Otherwise the reply could come before the event is in the list.
+  // A service filter needs the agent's services. If they were loaded later, the reply could come before the event is in
+  // the list.
   load: ({ local }, { ServiceFilter }) => (ServiceFilter ? loadIfItFits({ local }) : null),
   needs: ({ Name }) => [toWrite("event", Name)],
   denied() {

@@ -34,11 +34,11 @@ export interface PrimaryPlan {
   seen: PlannedDatacenter[];
   /** How many configuration entries differ between the primary and the target. Null if that is unknown. */
   behind: number | null;
-  /** Objections that a forced move overrides. */
+  /** Reasons to refuse the move, which a forced move overrides. */
   refusals: string[];
   /** Consequences that do not prevent the move. */
   warnings: string[];
-  /** An objection that even a forced move does not override. */
+  /** Why even a forced move cannot be made, or "". */
   impossible: string;
 }
 
@@ -82,7 +82,10 @@ export async function seenDatacenters({ route, token }: PrimaryMoveAgent): Promi
   );
 }
 
-/** The newest primary record in the federation of this agent's datacenter. */
+/**
+ * The newest record of who is the primary, among the datacenters in the same federation (`Family`) as this agent's. Its
+ * own datacenter comes first in `seen`.
+ */
 export function newestPrimary(seen: readonly PlannedDatacenter[]): Primary {
   const own = seen[0]?.status;
   if (own === null || own === undefined) throw new OperationalError("no-leader", seen[0]?.error || "No cluster leader");
@@ -156,7 +159,9 @@ async function entriesOf({ route, token }: PrimaryMoveAgent, datacenter: string)
     .shared.read.value;
 }
 
-/** Moves the primary. @throws OperationalError `conflict` if the plan has objections. */
+/**
+ * Moves the primary. @throws OperationalError `conflict` if the plan is impossible, or has refusals and is not forced.
+ */
 export async function movePrimary(agent: PrimaryMoveAgent, to: string, isForced: boolean): Promise<PrimaryMoved> {
   const { route, timers, platform, token } = agent;
   const plan = await planPrimaryMove(agent, to);

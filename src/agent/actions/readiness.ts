@@ -7,12 +7,15 @@ import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import { type AgentAction, LOCAL_READ } from "./action.ts";
 
-/** Covers a transfer of leadership, so that the other agents stay ready during it. */
+/**
+ * How long a probe waits for a leader or server. It covers a transfer of leadership, so that the other agents stay
+ * ready during it.
+ */
 const HOLD_MS = 500;
 const PROBE_MS_MAX = 2000;
 /**
- * An agent does not leave for this long after a probe has asked for notice. The typed client asks each second, and then
- * needs a moment to register elsewhere.
+ * A probe may ask for notice before the agent leaves. The agent then stays for at least this long after that probe. The
+ * typed client probes each second, and then needs a moment to register elsewhere.
  */
 const NOTICE_MS = 2500;
 const PROBE = {

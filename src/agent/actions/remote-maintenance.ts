@@ -132,7 +132,7 @@ export const nodeMaintenance: AgentAction<Maintenance, void> = {
     const { node, id, enable, reason } = checked(args);
     const change = { node, id, enable, reason };
     const origin = { ...askedBy(token), source };
-    // A server has every token anyway.
+    // The node is this server itself. It needs no ticket, because a server has every token anyway.
     if (fold(node) === fold(agent.config.nodeName))
       return agent.route.act(newRequest(localMaintenance, change, origin));
     const peer = peerOf(agent, node);

@@ -26,7 +26,10 @@ export interface UploadStep {
   readonly access?: AccessMode | "";
   readonly isDryRun?: boolean;
   readonly isForced?: boolean;
-  /** The parts are those of the file. The leader confirms that at the start. */
+  /**
+   * True if the parts are those of the compressed file, and not of the state in it. The leader confirms that by
+   * answering "start" with "takes-file".
+   */
   readonly isFile?: boolean;
 }
 

@@ -21,7 +21,10 @@ const STAGING_MS = 5 * 60_000;
 /** How long a leader may be silent on a restore. */
 export const RESTORE_TIMEOUT_MS: number = 10 * 60_000;
 
-/** A mode as calls carry it, where "" is the datacenter's default. @throws OperationalError */
+/**
+ * Reads an `AccessMode`, which decides what a restore does with ACL records, from a call. "" gives undefined, which is
+ * the datacenter's default. @throws OperationalError
+ */
 export function modeIn(access: unknown): AccessMode | undefined {
   const mode = ACCESS_MODES.find((each) => each === access);
   if (mode === undefined && access !== "") throw malformedCall();

@@ -15,6 +15,7 @@ import type { ResolvedToken } from "../acl/token-rights.ts";
 import type { Agent } from "../agent.ts";
 import type { AgentAction } from "./action.ts";
 
+/** @throws OperationalError while ACLs are off. */
 function resolverOf({ resolver }: Agent): TokenResolver {
   if (resolver === null) throw aclsDisabled();
   return resolver;

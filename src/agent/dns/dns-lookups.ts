@@ -27,6 +27,7 @@ import type { AgentTokens } from "../agent-tokens.ts";
 const MS_PER_SECOND = 1000;
 /** Resolvers give up after 5 s (resolv.conf(5)). Failing earlier lets them try another server. */
 const LOOKUP_TIMEOUT_MS = 4500;
+/** An answer counts in `dns.stale_queries` if its server's last contact with the leader is older than this. */
 const STALE_MS = 5000;
 const NO_INSTANCES: InstancesResult = { instances: [] };
 
@@ -86,7 +87,7 @@ export function dnsSource(
   };
   const inTime = <T>(answer: Promise<T>): Promise<T> =>
     timers.within(LOOKUP_TIMEOUT_MS, answer, () => new OperationalError("timeout", "DNS lookup timed out"));
-  // The cache goes on fetching for later lookups, so that has no deadline.
+  // With `use_cache`, the request has no caller and so no deadline: the cache goes on fetching for later lookups.
   const originOf = (token: TokenSecret, datacenter: string): Origin => ({
     token,
     datacenter,
