@@ -128,7 +128,8 @@ export class LinkReport {
         : { BytesPerSecond: Math.round(bytesPerMs * 1000), AgoMs: Math.round(timers.now - measuredMs) };
     const Sent = rateOf(rates.sent);
     const Received = rateOf(rates.received);
-    // Beside a rate, a figure from before the link got worse would mislead.
+    // A round trip that is in doubt may be from before the link got worse. Beside a current rate it would mislead, so
+    // it is left out.
     const roundTripMs = (Sent ?? Received) !== null && distance.isInDoubt ? null : distance.roundTripMs;
     if (timers.now - heardMs > UNUSED_MS || (roundTripMs ?? Sent ?? Received) === null) return null;
     const { datacenter } = peer;
@@ -157,7 +158,7 @@ export class LinkReport {
       const match = progress.find((each) => each.id === id)?.match;
       return match === undefined ? {} : { EntriesBehind: Math.max(0, commitIndex - match) };
     }
-    // A link that rests is behind by design.
+    // A replication link that rests between its reads is behind by design, so it does not count.
     const links = [...server.federation.links].filter(({ name, rests }) => name.source === datacenter && !rests);
     return { ReplicationLagMs: Math.round(Math.max(0, ...links.map(({ behindMs }) => behindMs))) };
   }
@@ -192,7 +193,8 @@ export class LinkReport {
   #logStarved(peer: Peer, node: string): void {
     const { timers, log, network } = this.#agent;
     const { sent, received } = network.client.linkTo(peer).rates;
-    // These were the rates of the process, and would be held against the link later.
+    // The measured rates show the starved process and not the link. Forget them, or the link would be reported as slow
+    // later.
     sent.bytesPerMs = received.bytesPerMs = null;
     this.#starvedMs.set(peer.address, timers.now);
     if (this.#isWithin(this.#logged.get(node), THIN_REPEAT_MS)) return;
@@ -206,7 +208,10 @@ export class LinkReport {
     return sinceMs !== undefined && this.#agent.timers.now - sinceMs < ms;
   }
 
-  /** Another datacenter has the server "any", with the shortest round trip of its servers and the latest rates. */
+  /**
+   * Reports the gauges. Another datacenter gets one series, with the `server` label "any": the shortest round trip of
+   * its servers, and the latest rates.
+   */
   #gauges(gauge: Parameters<GaugeSource>[0]): void {
     const all = this.figures;
     const report = (labels: Labels, links: readonly LinkFigures[]): void => {

@@ -59,6 +59,7 @@ interface Ask {
   readonly key: string;
 }
 
+/** What one member sends to another: an operation, a request to relay one, or (`heard`) a spoke's result. */
 type Query =
   | Ask
   | { readonly type: "relay"; readonly to: string; readonly ask: Ask }
@@ -86,6 +87,7 @@ const TIMEOUT_MS = 5000;
 const SPOKE_TIMEOUT_MS = 10_000;
 /** Older events are ignored, since events are replayed to members that were away. */
 const EVENT_AGE_MS = 60_000;
+/** How many members are asked at the same time. */
 const AT_ONCE = 64;
 const IN_THE_CLEAR = "keys can be listed or changed by encrypted calls only";
 const OPERATIONS: readonly unknown[] = ["list", "install", "use", "remove"];
@@ -165,7 +167,8 @@ export class KeyringPool {
     } catch (thrown) {
       error = (thrown as Error).message;
     }
-    // Any member may ask, also one that is being locked out.
+    // Any member may ask, also a compromised one that is being locked out. So while the keyring is closed, the reply
+    // lists no keys.
     return encryption.closedBecause ? refused(encryption.closedBecause) : { keys: encryption.keys, error };
   }
 

@@ -54,7 +54,7 @@ function otherMachine(config: AgentConfig, lan: string | null, wan: string | nul
     if (pool === null) continue;
     const own = ownHosts.map((host) => withPort(host, pool.port));
     const isOther = (address: string): boolean => !isOnLoopback(address) && !own.includes(withPort(address, pool.port));
-    // An entry for a cloud may hold a secret.
+    // A cloud auto-join entry may hold credentials, so the message does not quote it.
     const entry = addresses.find((each) => isCloudEntry(each) || isOther(each));
     if (entry !== undefined) return `${setting} has ${isCloudEntry(entry) ? "a cloud provider" : entry}`;
     const member = parseMemory(saved ?? "").members.find(

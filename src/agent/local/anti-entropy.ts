@@ -86,7 +86,10 @@ export class AntiEntropy {
   #hasHurried = false;
   /** Why the servers refused each record's last update. A record that is removed or replaced takes its entry along. */
   readonly #refusals = new WeakMap<object, string>();
-  /** The failing instances that were to leave the catalog, by ID. False if ACLs refused that too. */
+  /**
+   * The instances that `#withdraw` tried to remove from the catalog, because ACLs refused to record their failure. By
+   * service ID. False if ACLs refused the removal too.
+   */
   readonly #withdrawn = new Map<string, boolean>();
 
   constructor(options: AntiEntropyOptions) {
@@ -203,7 +206,10 @@ export class AntiEntropy {
     this.#options.synced?.();
   }
 
-  /** Retries an unanswered request as soon as after a new server. Only once, because the servers may be overloaded. */
+  /**
+   * After a request got no answer, schedules a full sync as soon as if a new server had appeared. It does so only once,
+   * because the servers may be overloaded.
+   */
   #hurry({ code }: OperationalError): void {
     if (this.#hasHurried || !UNANSWERED.has(code)) return;
     this.#hasHurried = true;
@@ -344,7 +350,8 @@ export class AntiEntropy {
       for (const record of records) if ("check" in record) record.isDenied = true;
       const which = key.kind === "node" ? "update" : isRemoval ? "deregistration" : "registration";
       logger.warn(`${what} ${which} blocked by ACLs`, { ...fields, error });
-      // The token may be valid once its datacenter answers again, and the next full sync would not have it.
+      // The token could not be resolved, and may be valid once its datacenter answers again. Keep the removal pending,
+      // because a later full sync would find it again without this token.
       if (isRemoval && error.subcode === "token-unresolved") return "refused";
     }
     // A request denied by ACLs is not retried until the next full sync.

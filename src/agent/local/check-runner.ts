@@ -98,14 +98,17 @@ export class CheckRunner {
   readonly #running = new Map<string, AbortController>();
   /** Targets of the alias checks that point at this node, by check id. */
   readonly #localAliases = new Map<string, AliasTarget>();
-  /** What is known of those targets that the agent does not have, by the alias's id. */
+  /**
+   * For a local alias whose service is not on this agent: that service's checks as found elsewhere, or null. By the
+   * alias's id.
+   */
   readonly #elsewhere = new Map<string, { stop: AbortController; checks: readonly HealthCheck[] | null }>();
   /** The checks with an interval that have had no result since they were registered. */
   readonly #unrun = new Set<string>();
   readonly #unsubscribe: () => void;
   /** Checks delegated to remote checkers. Null if this agent runs all checks itself. */
   readonly #remote: RemoteChecks | null;
-  /** Null on platforms that do not hibernate. */
+  /** The stored state of the checks, which lasts while the agent sleeps. Null on platforms where it never sleeps. */
   readonly #kept: KeptChecks | null;
   readonly #probes: QueuedProbes;
   /** The checks that are being resumed after a sleep. */
@@ -230,7 +233,8 @@ export class CheckRunner {
     const isElsewhere = this.#remote?.runs(spec) === true;
     if (isElsewhere || spec.kind === "ttl" || spec.kind === "alias") this.#unrun.delete(id);
     else this.#unrun.add(id);
-    // An app that registers again may have restarted. A reload says nothing about the app.
+    // An app that registers again through the API may have restarted, so that counts as a new try. A reload of the
+    // configuration says nothing about the app.
     const isNewTry = source === "remote";
     this.#host.dispatch({ type: "add", id, serviceId, spec, status, output, kept, isDue, isNewTry, isElsewhere });
     if (isElsewhere) this.#remote?.set(id, spec);

@@ -17,7 +17,7 @@ export interface Configured {
 
 /** Replacements are not listed, because they are persisted like any registration. */
 interface Row {
-  /** Of the definitions that the removals apply to. "" if there are none. */
+  /** A hash of the configured definitions that the removals apply to. "" if there are no definitions. */
   readonly hash: string;
   readonly services: readonly string[];
   readonly checks: readonly string[];
@@ -41,7 +41,10 @@ export class ConfigOverrides {
     local.subscribe((change) => this.#changed(change));
   }
 
-  /** True if these definitions have been applied before, so that later changes hold. */
+  /**
+   * True if these same definitions have been applied before, so that the changes made through the API since then still
+   * hold.
+   */
   holdFor(definitions: Definitions): boolean {
     return this.#row.hash === hashOf(definitions);
   }

@@ -36,7 +36,10 @@ export function checksBeside(local: Instances, record: LocalCheck): LocalCheck[]
   return [...local.checksOf(id), ...(hasSidecar ? local.checksOf(sidecarId(id)) : [])];
 }
 
-/** True if a check has failed. One that is critical only since the agent's start has not, and neither has its alias. */
+/**
+ * True if a check has really failed. One that starts as critical and has had no result yet has not, and neither has an
+ * alias that is critical only because of it.
+ */
 export function hasFailed(local: Instances, { check, spec, hasResult }: LocalCheck): boolean {
   if (check.Status !== "critical" || hasResult !== true) return false;
   if (spec?.kind !== "alias" || spec.node !== "") return true;

@@ -41,7 +41,7 @@ export class KeptChecks {
     const gone: string[] = [];
     for (const [id, bytes] of this.#table.rows(null, null)) {
       const kept = shifted(JSON.parse(text(bytes)) as KeptCheck, -this.waking.offsetMs);
-      // Parsing has made two copies of one text.
+      // If both fields hold the same text, share one string, since parsing has made two copies.
       const pushed = kept.pushed === kept.output ? kept.output : kept.pushed;
       if (checks.get(id)?.spec?.kind === kept.kind) states.set(id, { ...kept, pushed });
       else gone.push(id);

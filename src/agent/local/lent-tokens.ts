@@ -101,12 +101,14 @@ export class LentTokens {
     if (isEnough === true || this.#asking.has(record)) return;
     this.#asking.add(record);
     void (async () => {
-      // In an outage a valid token has no rights either, so only the servers' word counts.
+      // In an outage a valid token has no rights either. So the heartbeat's token is stored only if a server says that
+      // the check's own is deleted.
       if ((await gate.identify(own)) === null && (await this.#isDeleted(own))) this.#keep(record);
       this.#asking.delete(record);
     })();
   }
 
+  /** Stores the token of a check's last heartbeat with the check, so that it survives a restart. */
   #keep(record: LocalCheck): void {
     const { local, persistence } = this.#options;
     const { heartbeat, token, source, check } = record;

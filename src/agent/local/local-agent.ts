@@ -44,6 +44,7 @@ const REASON_CHARS = 1024;
 const SAVE_MS = 30_000;
 const UNSAVED =
   "is in effect, but was not saved. The agent keeps trying. Until it succeeds, a restart may undo the change";
+/** The agent's tokens that anti-entropy uses. A change to one of them starts a full sync. */
 const SYNC_TOKENS: readonly TokenKind[] = ["agent", "default", "config_file_service_registration"];
 
 /** Dependencies of `LocalAgent`. */
@@ -61,7 +62,7 @@ export interface LocalAgentOptions extends AgentBasics {
   failed(error: unknown): void;
 }
 
-/** A service as it is shown. The additions are never stored. */
+/** A service as the API shows it, with what a feature has added through `amend`. The additions are never stored. */
 export interface AmendedService {
   readonly service: LocalService["service"];
   /** Calls `changed` when the additions should be read again. Returns a function that cancels this. */
@@ -408,7 +409,8 @@ export class LocalAgent {
   }
 
   /**
-   * Waits until a change is durable. It stays in effect either way: a machine with a bad disk is one to drain.
+   * Waits until a change is durable. It stays in effect even if saving fails, because an operator must be able to drain
+   * a machine whose disk is bad.
    * @throws OperationalError if the disk fails or hangs. The message and the log say that `what` was not saved.
    */
   async saved(what: string, fields: Record<string, string>): Promise<void> {

@@ -9,10 +9,13 @@ const SERVICE_BYTES = 100;
 const CHECK_BYTES = 200;
 /** A check's row in the catalog, without its texts and tags. */
 const CHECK_ROW_BYTES = 800;
-/** A registration that grows by less is the same one with another address. */
+/**
+ * A registration that grows by no more than this counts as adding nothing. It is taken for the same one with another
+ * address.
+ */
 const NOISE_BYTES = 256;
 
-/** How much an agent has. */
+/** The memory of an agent's services and checks, and how many there are. `ttls` counts the TTL checks. */
 export interface LocalSize {
   readonly bytes: number;
   readonly services: number;

@@ -199,6 +199,8 @@ export class LocalState {
     const shown = this.#options.discardCheckOutput === true ? "" : output;
     const statusChanged = check.Status !== status;
     const changed = statusChanged || check.Output !== shown;
+    // ACLs refused to sync the status that the check only started with. Its first real result is synced even if it is
+    // the same.
     const isRefusedGuess = record.hasResult !== true && record.isDenied === true;
     record.hasResult = true;
     if (!changed && !isRefusedGuess && !(record.deferred && sync === "now")) return;
@@ -380,7 +382,8 @@ export class LocalState {
     const existing = this.checks.get(id)?.check;
     if (existing !== undefined) return { status: existing.Status, output: existing.Output };
     const restored = this.#restored.get(id);
-    // An instance of `run` may have moved meanwhile. The empty output tells a successor not to trust this copy.
+    // An instance that `proconsul run` registered may have moved meanwhile. The empty output tells its successor not to
+    // trust this restored result.
     if (restored?.kind === spec.kind) return awaitsRun(name, notes) ? { ...restored, output: "" } : restored;
     return { status: status === "" ? "critical" : status, output: "" };
   }

@@ -18,9 +18,15 @@ import type { LocalChange, LocalState } from "./local-state.ts";
 
 /** The row is brought up to date after this much quiet, which is before an idle agent stops its timers. */
 const QUIET_MS = 250;
-/** A nearer deadline is left to the alarm, so that frequent checks do not write the row. */
+/**
+ * A check's deadline that is nearer than this is not stored, so that frequent checks do not write the row. The Durable
+ * Object's alarm has it instead.
+ */
 const FAR_MS = 30_000;
-/** Two clocks are read, and an alarm may be a little early. */
+/**
+ * The tolerance when deadlines are compared. They come from both the wall clock and the monotonic one, and an alarm may
+ * be a little early.
+ */
 const SLACK_MS = 1000;
 /** An update that the servers have refused is tried again at the first wake-up after this long. */
 const REFUSED_RETRY_MS = 60_000;
@@ -33,7 +39,10 @@ interface Row extends LocalSize {
   readonly synced: { readonly index: number; readonly digest: number } | null;
   /** While they may not agree: when to sync. */
   readonly syncAt: number;
-  /** No check needs the agent earlier. After this time, the alarm tells. Null if none ever does. */
+  /**
+   * No check needs the agent before this time. Once it has passed, the alarm says when one does. Null if none ever
+   * does.
+   */
   readonly dueAt: number | null;
   /** An alias follows the catalog, which it can do only while it is loaded. */
   readonly isFollowing: boolean;
@@ -185,7 +194,10 @@ export class LocalSummary {
     return sha256(utf8(stringifyJson([identity(), settings()]))).toHex();
   }
 
-  /** Writes only what is news. If storage takes no writes, it takes none of the changes that the row is about. */
+  /**
+   * Writes the row if it has changed. A failure is ignored: if storage takes no writes, it also takes none of the
+   * changes that the row describes.
+   */
   #write(changes: Partial<Row>): void {
     const row = { ...(this.#row ?? EMPTY), ...changes };
     const json = JSON.stringify(row);

@@ -10,7 +10,10 @@ import { LocalSummary, type SummaryOptions } from "./local-summary.ts";
 import { sidecarId } from "./registration.ts";
 import { StoredRegistrations } from "./stored-registrations.ts";
 
-/** The indexes of tables whose rows stay on storage take at most this part of what the rows would. */
+/**
+ * A table whose rows stay on storage still has its indexes in memory. They take at most this share of what the rows
+ * would.
+ */
 const INDEX_SHARE = 0.4;
 const NOT_LOADED = "the agent cannot load its services and checks. The checks do not run, and keep their status";
 
@@ -130,7 +133,8 @@ export class OnDemand {
   async #load(): Promise<void> {
     const { blobs, timers, logger, server, open } = this.#options;
     const { summary } = this;
-    // A version that keeps no summary may have run in between.
+    // Measure the stored registrations first, unless the summary is known to be current. A version that keeps no
+    // summary may have run since it was written.
     if (this.#stored === null && server.memory !== null && !(summary.isSynced && this.#fits(summary.size!.bytes))) {
       const stored = await StoredRegistrations.scan(blobs, summary.size);
       if (!this.#fits(stored.size.bytes)) {
@@ -147,7 +151,10 @@ export class OnDemand {
     for (const timer of Object.values(this.#timers)) timers.cancel(timer);
   }
 
-  /** The catalog's rows can stay on storage, but the registrations cannot. */
+  /**
+   * True if registrations of this size fit in memory. The catalog's rows can stay on storage, apart from their indexes,
+   * but the registrations cannot.
+   */
   #fits(bytes: number): boolean {
     const { memory, state } = this.#options.server;
     if (memory === null) return true;

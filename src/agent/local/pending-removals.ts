@@ -9,7 +9,7 @@ export interface RemovalToken {
 
 /** One removal from the catalog. */
 export interface Removal {
-  /** Of a service. They go with it. */
+  /** The checks of a removed service. Deregistering the service removes them too. */
   readonly checkIds: readonly string[];
   /** The tokens to try if the servers refuse the agent token. They serve this removal alone. */
   readonly by: readonly RemovalToken[];

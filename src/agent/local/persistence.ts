@@ -62,7 +62,7 @@ export class LocalPersistence {
   #queue = new Map<string, Uint8Array | null>();
   /** Failed writes. Every batch retries them, but a failed retry does not fail that batch. */
   readonly #failed = new Map<string, Uint8Array | null>();
-  /** The bytes of states that are critical. */
+  /** Marks the writes of check states that are critical. If one fails, the older stored state is deleted. */
   readonly #critical = new WeakSet<Uint8Array>();
   #timers: Timers | undefined;
   #retry: Timer | null = null;

@@ -5,7 +5,7 @@ import type { HttpProbeAnswer, HttpProbeRequest } from "../../platform.ts";
 /** The request fails on the tenth redirect. */
 const REDIRECTS_MAX = 10;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
-/** Those of Go, and the likes of X-Consul-Token and X-Api-Key. */
+/** The sensitive headers: those that Go treats so, and the likes of X-Consul-Token and X-Api-Key. */
 const SECRET = /^(cookie2?|(proxy-)?authorization|(www|proxy)-authenticate)$|(token|secret|password|api-?key)$/i;
 const OF_BODY = /^content-(type|encoding|language|location)$/i;
 /** A URL's scheme with its login, and its host with its port. */
@@ -71,7 +71,8 @@ function redirected(
     if (SECRET.test(name)) return isSameHost || (trustsDomain && isInDomain);
     return isReferer(name) ? hasOwnReferer : keeps || !OF_BODY.test(name);
   });
-  // A watch handler's URL may itself be a secret, and so may a check's query.
+  // Only checks send a Referer, because a watch handler's URL may itself be a secret. A check's query may be one too,
+  // so only the same host sees it.
   const query = isSameHost ? from.search : "";
   if (first.isCheck && !hasOwnReferer && (from.protocol === "http:" || to.protocol === "https:"))
     headers.push(["Referer", `${from.protocol}//${rawFromHost ?? from.host}${from.pathname}${query}`]);

@@ -1,4 +1,5 @@
-// Runs probes on a platform that has few connections. Each waits for its turn, and its timeout starts only then.
+// Runs probes on a platform that has few connections, such as a Worker, which may have only six at once. Each probe
+// waits in a queue, and its timeout starts only when it leaves that.
 import type { CheckSpec } from "../../check/spec.ts";
 import type { Platform } from "../../platform.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
@@ -17,7 +18,9 @@ export interface QueuedProbesOptions extends ProbeMeans {
   logger: Pick<Logger, "warn">;
 }
 
+/** A probe that fails after about this long, or at its timeout if that is shorter, is slow. */
 const SLOW_MS = 1000;
+/** The least time between two warnings about late checks. */
 const WARNINGS_MS = 60_000;
 const LATE_NOTE = "\nThis run waited for a connection for longer than the check's interval.";
 

@@ -67,7 +67,10 @@ export class RemoteChecks {
   readonly #table: StoredTable;
   readonly #times: StoredTimes;
   readonly #rows = new Map<string, Row>();
-  /** How many checks each shard has. */
+  /**
+   * How many checks each shard has. A shard is a group of up to `CHECKER_TASKS_MAX` checks, with one checker in each
+   * region.
+   */
   readonly #loads: number[] = [];
   /** Checks on which the regions disagree. */
   readonly #uneasy = new Set<string>();
@@ -205,7 +208,7 @@ export class RemoteChecks {
     if (outcome !== null) this.#options.told(id, outcome.status, outcome.output);
   }
 
-  /** Returns the order that a region still needs for a check, or null if it is up to date. */
+  /** Returns what a region's checker must still be told about a check (its order), or null if it is up to date. */
   #lacks(row: Row, region: string): "set" | "remove" | null {
     const there = row.regions[region];
     if (there === undefined) return null;

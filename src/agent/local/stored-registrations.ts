@@ -1,5 +1,5 @@
 // The persisted services and checks of an agent that has not loaded them. They can be measured and removed one at a
-// time, which is how an agent with too many of them gets well again.
+// time, so that an operator can shrink them until they fit in memory again.
 import type { Blobs } from "../../platform.ts";
 import { text } from "../../util/bytes.ts";
 import { checkBytes, type LocalSize, serviceBytes } from "./local-size.ts";
@@ -7,7 +7,7 @@ import type { PersistedCheck, PersistedService } from "./persisted-record.ts";
 import { blobName } from "./persistence.ts";
 import { blobsIn } from "./read-folder.ts";
 
-/** The default limit of an output, in wide characters. */
+/** The most memory of a check's output under the default limit: 4096 characters of two bytes each. */
 const OUTPUT_BYTES_MAX = 8192;
 
 /** Reads a blob's first line. Loading verifies the rest, and skips a damaged blob as this does. */
