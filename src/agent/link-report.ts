@@ -158,7 +158,7 @@ export class LinkReport {
       const match = progress.find((each) => each.id === id)?.match;
       return match === undefined ? {} : { EntriesBehind: Math.max(0, commitIndex - match) };
     }
-    // A replication link that rests between its reads is behind by design, so it does not count.
+    // If either datacenter sleeps when idle, their replication link rests: it polls, so it is behind by design.
     const links = [...server.federation.links].filter(({ name, rests }) => name.source === datacenter && !rests);
     return { ReplicationLagMs: Math.round(Math.max(0, ...links.map(({ behindMs }) => behindMs))) };
   }

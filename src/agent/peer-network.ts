@@ -25,7 +25,7 @@ export interface PeerNetworkOptions extends AgentBasics {
 
 /** Both directions of one agent's calls. */
 export class PeerNetwork implements Part {
-  /** By name. It is filled before the start. */
+  /** The actions that other members of the LAN pool may call on this agent, by name. It is filled before the start. */
   readonly memberActions: Map<string, AnyEndpoint> = new Map();
   readonly encryption: Encryption;
   readonly client: PeerClient;
@@ -35,9 +35,13 @@ export class PeerNetwork implements Part {
   readonly dispatcher: PeerDispatcher;
   readonly gateway: GatewayDispatcher;
   readonly drain: CallDrain;
+  /** Take the calls that arrive through the datacenter gateway, one dispatcher for each kind of caller. */
   readonly behindGateway: Record<GatewayCaller, PeerDispatcher>;
   readonly outcomes: RequestOutcomes;
-  /** By path, the handlers of calls from agents that have no gossip key yet. Null leaves a call to the sealed way. */
+  /**
+   * By path, the handlers of calls from agents that have no gossip key yet. If a handler returns null, the call is
+   * treated like any other, and goes to `encryption`.
+   */
   readonly unsealed: Map<string, (bytes: Uint8Array, from: string) => Promise<Uint8Array> | null> = new Map();
   /** Set by a feature. Returns its own transport for an address in another datacenter, or null. */
   transportTo: (address: string, datacenter: string) => Peers | null = () => null;

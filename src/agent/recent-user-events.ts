@@ -23,6 +23,7 @@ interface EventTarget {
   readonly Tags: readonly string[] | null;
 }
 
+/** How many events are kept. */
 const KEPT = 256;
 const EVENT_VERSION = 1;
 /** All events share one row, because rows are billed and an event is small. */
@@ -37,7 +38,9 @@ export class Events {
   readonly #waiting = new Set<() => void>();
   /** Whether an event is meant for this node; null before `start`. */
   #isMine: ((event: ReceivedEvent) => boolean) | null = null;
-  /** Events received before `start`, or while RE2 loads. */
+  /**
+   * Events that cannot be filtered yet: they came before `start`, or while RE2, the regular expression engine, loads.
+   */
   readonly #early: ReceivedEvent[] = [];
 
   /** @param table keeps the events while the agent sleeps */
@@ -78,7 +81,8 @@ export class Events {
     try {
       this.#table?.set(ROW, encode(this.#events), 0);
     } catch (error) {
-      // Other agents have the event already, so it cannot be refused. The next one saves it too.
+      // Storage is over its quota, but other agents have the event already, so it cannot be refused. It is saved with
+      // the next event.
       if (!isOverQuota(error)) throw error;
     }
     for (const wake of Array.from(this.#waiting)) wake();

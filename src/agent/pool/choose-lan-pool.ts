@@ -32,7 +32,7 @@ export interface PooledAgent extends AgentBasics {
 
 /** Dependencies of `LanPools`. */
 export interface LanPoolsOptions {
-  /** Null if the platform is a hub. */
+  /** The constructors of gossip and spoke pools. Null if the platform is a hub. */
   readonly ways: PoolConstructors | null;
   readonly agent: PooledAgent;
   /** Used to call a hub. */

@@ -28,9 +28,14 @@ export interface ClusteredAgent extends AgentBasics {
   readonly moreTags: ReadonlyMap<string, string>;
 }
 
-/** The pause between questions to an absent server doubles, up to this many pauses of a search. */
+/**
+ * The agent keeps asking an absent server which cluster it is in. The pause doubles, up to this many times
+ * `clientPauseMs`.
+ */
 const PAUSES_MAX = 16;
-/** Before it follows a rebuild, it waits this long for a silent server. */
+/**
+ * Before the agent moves to a rebuilt cluster, it asks its old servers once more, and waits this long for an answer.
+ */
 const LAST_QUESTION_MS = 1500;
 const GONE = "this client's cluster is gone: it may now join another with the same datacenter name";
 const STAYS =
@@ -48,7 +53,7 @@ export class ClientCluster {
    */
   readonly #tag: ClusterId;
   readonly #seeker: ServerSeeker;
-  /** The questions in flight, by address. */
+  /** The calls in flight that ask a server which cluster it is in, by address. */
   readonly #asking = new Map<string, Promise<void>>();
   /** The warnings that have been logged about this cluster. */
   readonly #warned = new Set<string>();
@@ -106,7 +111,8 @@ export class ClientCluster {
     const { config, lan } = this.#agent;
     // An agent that has left, and is told to join nobody, stays out.
     if (config.retryJoin.addresses.length === 0 && lan.gossip?.staysOut === true) {
-      // Without its list, it could not learn that a cluster in memory has ended.
+      // It forgets its servers, and so could not learn later that a cluster whose data was only in memory has ended. So
+      // it drops the ID of such a cluster too.
       const { all } = this.remembered;
       if (all.length > 0 && all.every(({ isInMemory }) => isInMemory)) this.#tag.take("");
       this.remembered.reset(this.#tag.value);

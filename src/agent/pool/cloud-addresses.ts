@@ -11,7 +11,10 @@ export type CloudPlatform = Pick<Platform, "now" | "discover">;
 /** Where lookups report their results. */
 export type CloudLog = Pick<Logger, "info" | "warn">;
 
-/** After this many lookups without news, each doubles the wait, up to `INTERVALS_MAX` retry intervals. */
+/**
+ * After this many lookups that fail or bring the same addresses, each further one doubles the wait, up to
+ * `INTERVALS_MAX` retry intervals.
+ */
 const STEADY_LOOKUPS = 3;
 const INTERVALS_MAX = 16;
 

@@ -44,7 +44,8 @@ export class PoolCalls {
       if (isJoin) this.#joinErrors.set(to, text);
       return { type: "failed", id, reason };
     };
-    // A probe's time limit is the test itself, so it stays fixed.
+    // A call that carries the pool's state is tracked, so that it may take longer on a slow link. A probe's time limit
+    // is the test itself, so it stays fixed.
     const hasState = message.type === "push-pull" || message.type === "digest";
     if (hasState && !isJoin && exchanges.isBusy) return failed("unreachable", "");
     let sentMs = platform.now();

@@ -93,7 +93,7 @@ export class GossipPool {
   readonly #host: MachineHost<GossipInput, GossipEffect>;
   readonly #log: Logger;
   readonly #joiner: RetryJoiner;
-  /** WAN pool only. LAN members find each other without it. */
+  /** Keeps rejoining missing datacenters. WAN pool only: LAN members find each other without it. */
   readonly #keeper: WanRejoin | null;
   readonly #snapshot: SavedMembers;
   readonly #calls: PoolCalls;

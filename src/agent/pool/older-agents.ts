@@ -14,10 +14,12 @@ export const olderMessage = (who: string): string =>
   `${who} runs a version of Proconsul before 0.8.0, which this version cannot work with: ` +
   "upgrade every agent, witness and Worker to 0.8.0 first, or stop them all and start the new version";
 
-/** What such members have in the tag `levels`. Version 0.1.0 lacks it. */
+/**
+ * What members from before 0.8.0 have in the tag `levels`, which lists their format versions. Version 0.1.0 lacks it.
+ */
 export const OLDER_FORMAT_TAGS: readonly string[] = ["", "1", "1-2", "1-3", "1-4", "1-5"];
 
-/** True for the tags of such a member. */
+/** True for the tags of a member from before 0.8.0. */
 export const hasOlderTags = ({ levels = "" }: Tags): boolean => OLDER_FORMAT_TAGS.includes(levels);
 
 /**

@@ -30,7 +30,7 @@ export interface JoinResult {
 
 /** How many saved members are contacted at a time. */
 const REJOIN_BATCH = 3;
-/** How long the saved members of a large pool wait for the first attempt of `retry_join`. */
+/** In a large pool, how long the rejoin through saved members waits for the first attempt of `retry_join`. */
 const HEAD_START_MS = 3000;
 /** How long the other addresses of `retry_join` wait for the first, when the agent returns to a large pool. */
 const FIRST_ADDRESS_MS = 2000;
@@ -124,7 +124,8 @@ export class RetryJoiner {
     this.#wasLarge = members.length > LARGE_POOL;
     // Each join brings the whole state, so a large pool is not fetched again if `retry_join` has found it.
     if (this.#wasLarge) await this.#headStart();
-    // That may have found only other restarted servers, who know nobody yet.
+    // `retry_join` may have found only other restarted servers, who know nobody yet. So the first batch is skipped only
+    // if the pool is large again.
     let others = this.#wasLarge ? LARGE_POOL : 1;
     const isWanted = (): boolean => !this.#stop.signal.aborted && !isInCompany(others);
     while (members.length > 0 && isWanted()) {

@@ -5,9 +5,9 @@ import type { CallCarrier, CallTracker } from "../../platform.ts";
 import { Link } from "../../rpc/link/link.ts";
 import { TrackedCall } from "../../rpc/link/liveness.ts";
 
-/** A reply has stopped arriving after this pause. It allows for a lost packet on a far link. */
+/** A reply counts as no longer arriving after a pause this long. It allows for a lost packet on a distant link. */
 const PAUSE_MS = 3000;
-/** A request of this size that is unanswered after this time is probably filling a thin link. */
+/** A request of over `LARGE_BYTES` that is unanswered after `SLOW_MS` is probably filling a link with a low rate. */
 const LARGE_BYTES = 32 * 1024;
 const SLOW_MS = 1000;
 
@@ -20,7 +20,7 @@ interface Exchange {
 /** Tracks the exchanges of one pool. */
 export class StateExchanges {
   readonly #timers: Timers;
-  /** They all count as one link, because a thin one is usually this agent's own. */
+  /** All exchanges count as one link, whatever their peer, because a slow link is usually this agent's own. */
   readonly #link: Link;
   readonly #open = new Set<Exchange>();
 

@@ -24,7 +24,7 @@ export interface PoolKeeperOptions {
   members(): readonly MemberView[];
   /** Members saved by an earlier run that are unknown in this one. */
   remembered(): PoolMemory["members"];
-  /** As `StateExchanges.isBusy`. */
+  /** True while a pool's state is crossing a slow link, which another join would only share. */
   isBusy(): boolean;
   /** @throws OperationalError if the pool has stopped. */
   join(address: string): Promise<JoinResult>;

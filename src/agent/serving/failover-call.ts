@@ -33,8 +33,9 @@ export const queryFailover: ActionEndpoint<FailoverArgs, FailoverResult, Failing
 };
 
 /**
- * Looks the query up again instead of trusting the caller's copy. The query's token must reveal only what the stored
- * query returns.
+ * Fails over a prepared query that has its own token. The calling agent has run the query and sends a copy, but it
+ * could have altered that copy to read other services with the query's token. So this looks the query up again in the
+ * store.
  */
 async function failOverStored(
   { route, serverRole, datacenter }: FailingOver,

@@ -1,6 +1,7 @@
 // The only voter would take the quorum with it when it leaves. So it first gives the vote to a server that has none: a
-// `-dev` server, or a new one that autopilot has not promoted yet. A read replica is never promoted. Nor is a server in
-// memory, whose next stop would lose what was on this one's disk, unless the cluster began there.
+// `-dev` server, or a new one that autopilot has not promoted yet. A read replica is never promoted. If this server has
+// a disk, neither is one that keeps its data in memory, because its next stop would lose all of it. The exception is
+// the server that started the cluster.
 import type { MemberView } from "../../gossip/types.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";

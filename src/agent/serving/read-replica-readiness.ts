@@ -16,7 +16,12 @@ const notFollowing = (): OperationalError =>
     subcode: "replica-cut-off",
   });
 
-/** See `CallServer.ready`. @param now monotonic milliseconds */
+/**
+ * Builds the check that a read replica makes before it takes a forwarded request (`CallServer.ready`). The check throws
+ * if the read replica has not caught up. If the caller has set `onlyIf`, it also throws if the read replica lags or has
+ * no leader.
+ * @param now monotonic milliseconds
+ */
 export function replicaReadiness(server: Server, now: () => number): CallServer["ready"] {
   const { reads } = server;
   const { catchUp } = reads;

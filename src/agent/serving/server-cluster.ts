@@ -38,7 +38,7 @@ export class ServerCluster {
     return this.#inLog ?? this.#options.file.value;
   }
 
-  /** What its calls of Raft name. */
+  /** The cluster ID that this server puts in its Raft calls. `NO_LOG` while it has no Raft state. */
   get id(): string {
     return this.#options.server.hasRaftState ? this.value : NO_LOG;
   }
@@ -82,7 +82,10 @@ export class ServerCluster {
     this.groupChanged();
   }
 
-  /** The ID belongs to the log. A server that kept it could found another cluster under it. */
+  /**
+   * Clears the stored ID, which belongs to the log. A server that kept the ID without the log could start another
+   * cluster under it.
+   */
   forget(): void {
     if (this.value !== "") this.#options.file.take("");
   }
@@ -114,7 +117,8 @@ export class ServerCluster {
   heard(other: ClusterIdentity): void {
     const { own } = this;
     const isPeer = lists(own.servers, other.id) && lists(other.servers, own.id);
-    // Nobody lacked the ID when it went into the log, so this log may be from an earlier cluster.
+    // The ID goes into the log only once every server has it. So if the other has it there, this log may be from an
+    // earlier cluster, and must not take it.
     if (this.value === "" && isPeer && !other.isInLog) this.adopt(other.cluster);
   }
 

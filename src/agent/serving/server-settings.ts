@@ -4,7 +4,7 @@ import { raftTimings } from "../../server/consensus/election-timeout.ts";
 import type { ConfiguredServerSettings } from "../../server/server-options.ts";
 import { serverAddress } from "../pool/member-address.ts";
 
-/** The settings. */
+/** Picks the server's identity, and its settings for replication, ACLs, Raft and autopilot. */
 export function serverSettings(config: AgentConfig): ConfiguredServerSettings {
   const { nodeId: id, nodeName, datacenter, primaryDatacenter, kvReplication, sessionTtlMinMs, acl } = config;
   const { raft, autopilot } = config;

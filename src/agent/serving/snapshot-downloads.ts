@@ -83,7 +83,8 @@ export class SnapshotDownloads {
   async open(stale: boolean): Promise<SnapshotDownload> {
     const { server, platform, holdMs } = this.#options;
     if (!stale && (server.fence || !(await server.reads.untilCurrent(holdMs)))) throw server.fence ?? noLeader();
-    // In front of Consul the store is an old copy, which must not pass for a snapshot.
+    // While Proconsul stands in front of a Consul cluster, its store is an old copy, which must not pass for a
+    // snapshot.
     checkFence(server.state, {}, false);
     const { state } = server;
     const { point, chunks } = server.snapshot();
