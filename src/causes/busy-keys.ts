@@ -1,7 +1,7 @@
-// Groups the changes of a key that changes all the time, so that they do not bury all others. The server and the page
-// use the same rule.
+// Groups the changes of a key that changes all the time, so that they do not bury all others in the list of recent
+// changes. The server and the web UI use the same rule.
 
-/** A longer pause ends a run. */
+/** A longer pause between two changes of a key ends a run, the series of its changes that is shown as one group. */
 export const PAUSE_MS = 300_000;
 /** How many of a run's newest changes are kept when the others are only counted. */
 export const RUN_KEPT = 5;

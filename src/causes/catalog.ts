@@ -1,4 +1,6 @@
-// Joins nodes, instances and checks. A change rebuilds only its node and that node's services.
+// The model of the catalog from which problems are worked out, as for the web UI. It joins the rows of nodes, instances
+// and checks, and gives each node, instance and service one status. A change rebuilds only its node and that node's
+// services.
 import { byName, compare, sortKeyOf } from "./words.ts";
 
 /**
@@ -36,7 +38,9 @@ export interface CheckRow {
   ServiceID: string;
   Output: string;
   Notes?: string;
-  /** The watch has these three only while the check has no result. */
+  /**
+   * The catalog's watch sends `Type` and the two indexes only while the check has no result. `hasNoResult` reads them.
+   */
   Type?: string;
   CreateIndex?: number;
   ModifyIndex?: number;

@@ -43,7 +43,7 @@ export interface ChangeLine {
   /** Completes a sentence that begins with `title`: "was changed". */
   readonly text: string;
   readonly detail?: string;
-  /** Where the title leads. */
+  /** The view of the web UI that the title links to. `name` is the item in it. */
   readonly view: string;
   readonly name: string;
   readonly node?: string;

@@ -23,7 +23,7 @@ export const rowsOfNode = ({ Services, Checks, ...node }: NodeDump): CatalogRow[
   ...(Checks ?? []),
 ];
 
-/** The fields of /v1/internal/ui/self that tell a Worker. */
+/** The fields of /v1/internal/ui/self that show whether the agent is a Worker, and which node it is. */
 export interface AgentKind {
   Datacenter: string;
   Node?: string;
@@ -45,7 +45,9 @@ export const hasNoOwnService = (services: readonly CatalogGroup[]): boolean =>
 /** A row of /v1/watch/health/since. */
 export type SinceRow = Pick<FailingCheck, "Since" | "TroubleSince"> & { readonly Status: string };
 
-/** When a failing check got its status. The row may be about another status. */
+/**
+ * When a failing check got its status. Undefined if the row is missing, or is about another status than the check has.
+ */
 export const failingSinceMs = ({ Status }: CheckRow, row: SinceRow | undefined): number | undefined =>
   row?.Since && row.Status === Status ? Date.parse(row.Since) : undefined;
 

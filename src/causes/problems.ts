@@ -1,4 +1,5 @@
-// Reduces failing checks to their causes, so that each problem appears once.
+// Reduces failing checks to their causes, so that each problem appears once. For example, a dead node is one problem,
+// and not one for each service on it.
 import type { RouteProblem } from "../types/route-health.ts";
 import {
   type Catalog,
@@ -55,6 +56,7 @@ export interface Reason {
   readonly sinceMs: number | undefined;
 }
 
+/** When a check began to fail, in epoch milliseconds. Undefined if that is unknown. */
 type Since = (check: CheckRow) => number | undefined;
 
 /** The problems, most urgent first. Maintenance comes last. */
@@ -100,7 +102,10 @@ export const routeText = ({ name, summary }: HealthProblem, { Service, Cause, Ef
 const isDown = (service: CatalogGroup): boolean =>
   outOf(service) === sizeOf(service) && service.counts.critical + service.counts.hit > 0;
 
-/** Such an outage belongs to the node's problem. Otherwise, each service of a dead node would be a problem. */
+/**
+ * True if all of a service's instances are on one critical node. That outage belongs to the node's problem. Otherwise,
+ * each service of a dead node would be a problem.
+ */
 const isLostWithOneNode = (service: CatalogGroup): boolean =>
   service.counts.hit === sizeOf(service) && service.instances.every(({ node }) => node === service.instances[0]!.node);
 
@@ -190,7 +195,7 @@ function causesOf(service: CatalogGroup, nodes?: Catalog["nodes"]): [key: string
 export const outputOf = (check: CheckRow): string =>
   !isFailure(statusOfCheck(check)) ? "" : check.Output.trim() || `The check “${check.Name}” gave no output.`;
 
-/** The checks that fail on one node or instance: on that of these which has most. */
+/** The failing checks of whichever of these nodes or instances has the most, worst first. */
 export const failingChecksOf = (owners: readonly { readonly checks: readonly CheckRow[] }[]): CheckRow[] =>
   owners
     .map(({ checks }) => checks.filter((check) => isFailure(statusOfCheck(check))))

@@ -1,5 +1,5 @@
-// The queue in which checks wait for a connection, on a platform that has few. This folder is pure, so the
-// platform names the types of its probes and of its abort signal.
+// The queue in which checks wait for a connection, on a platform that has few: a Worker may have only six at once. This
+// folder is pure and knows no platform types, so those of the probes and of the abort signal are type parameters.
 
 /** One try of a check. It must use these probes, and end when `signal` aborts. */
 export type CheckAttempt<Probes, Signal, T> = (probes: Probes, signal: Signal) => Promise<T>;

@@ -3,7 +3,7 @@ import { text } from "../util/bytes.ts";
 import { hideQueries } from "../util/hide-queries.ts";
 import type { CheckSpec } from "./spec.ts";
 
-/** A user without a password is usually a token. */
+/** Turns "user:password" into "user:***". A user without a password is usually a token, so all of it is masked. */
 const masked = (login: string): string => `${/^[^:]*:(?=.)/s.exec(login)?.[0] ?? ""}***`;
 
 /** What stands before the host of a URL or an address. */
@@ -13,9 +13,15 @@ function loginOf(target: string): string | undefined {
   return (/^([^/?#]+)@/.exec(rest) ?? /^([^/?#:[]*:(?!\d*(?:[/?#]|$)).*)@/s.exec(rest))?.[1];
 }
 
-/** A shorter value, such as "1", would match other text. */
+/**
+ * The shortest value that is masked wherever it appears, even without its name. A shorter one, such as "1", would match
+ * other text.
+ */
 const ALONE_CHARS_MIN = 8;
-/** A parameter without a value is a switch, such as `?full`, unless it is as long as a key. */
+/**
+ * A query parameter without a value is taken for a switch, such as `?full`. From this length on, it may be a secret
+ * key, and is masked.
+ */
 const BARE_CHARS_MIN = 16;
 
 /** The ways in which a reply or an error may quote a part of a URL. */

@@ -13,7 +13,10 @@ import type { CliIo, Fetch, CliTransportOptions } from "./io.ts";
 
 const group = "HTTP API Options";
 const ADDRESSES_MAX = 10;
-/** One address whose commas are in its path. A further address would have a colon, before its port. */
+/**
+ * Matches a single address that has commas in its path, and so is not a list. A further address would have a colon,
+ * before its port.
+ */
 const WITH_PATH = /^(?:unix:\/\/|(?:\w+:\/\/)?[^,/]+\/(?!\/))[^:]*$/i;
 
 /** The flags of every command that talks to an agent. */

@@ -23,7 +23,7 @@ const SILENCE_MS = 60_000;
 export class AgentList {
   readonly #io: CliIo;
   readonly #agents: readonly AgentConnection[];
-  /** The cluster of the first answer. */
+  /** The cluster ID in the first answer. Later probes name it, so that an agent of another cluster refuses them. */
   #cluster = "";
   #search: Promise<string> | undefined;
   #found: { readonly address: string; readonly atMs: number } | undefined;
@@ -50,7 +50,8 @@ export class AgentList {
     const options = { ...first, ...first.fetch.light, address: undefined, addresses, datacenter };
     const failover = failoverOf(options)!;
     const steer = async (request: ClientRequest): Promise<void> => {
-      // The client sends these to one address however long it is silent, so that one must be alive.
+      // The client sends such a request to one address only, however long that is silent. So first find an agent that
+      // is alive.
       const isSentOnce = formOf(request) === "plain" || takesLong(request.method, request.path);
       if (this.#found && !isSentOnce) return;
       const address = await this.find();

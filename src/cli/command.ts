@@ -219,7 +219,7 @@ export class Invocation {
   moment(flag: string): string | undefined {
     if (!this.flags.has(flag)) return undefined;
     const given = this.flags.string(flag);
-    // An age is left to the server, in case this machine's clock is off.
+    // An age, such as `10m`, is sent as it is for the server to resolve, in case this machine's clock is off.
     return parseAgeMs(given) === null ? formatMoment(parseLocalMoment(given, this.io.wall())) : given;
   }
 

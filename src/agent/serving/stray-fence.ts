@@ -1,6 +1,7 @@
-// A voter that returns empty may bootstrap a cluster alone, where its callers would miss keys and get locks that are
-// held. So it serves nothing but explicitly stale reads once the leader of another cluster has listed it as a voter. It
-// asks that leader itself, because anybody in the pool can make the claim. Neither silence nor a restart ends that.
+// A voter that returns with an empty disk may bootstrap a cluster alone. It is then a stray: its callers would miss
+// keys, and get locks that others hold. So it fences itself, and serves nothing but explicitly stale reads, once the
+// leader of another cluster has listed it as a voter. Anybody in the pool can claim that another cluster counts on this
+// server, so it asks that cluster's leader itself. Neither silence nor a restart ends the fence.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/wire/peer-calls.ts";
@@ -16,7 +17,9 @@ import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import type { ServerCluster } from "./server-cluster.ts";
 
+/** The pause between rounds of questions to the other cluster's servers. */
 const ASK_MS = 1000;
+/** The most addresses that are taken from one server's list of its cluster. */
 const ASKED_MAX = 16;
 const BLOB = "fence";
 
@@ -80,7 +83,7 @@ export class StrayFence implements ServerPart {
 
   async load(): Promise<void> {
     const { platform, lan } = this.#options;
-    // Nobody can claim a Worker, which would pay for this read at each wake-up.
+    // No other cluster can count a Worker as its voter, and it would pay for this read at each wake-up.
     const bytes = lan.gossip === null ? null : await platform.blobs.read(BLOB);
     if (bytes !== null) this.#record = this.#stored = parse(bytes);
   }
@@ -109,7 +112,10 @@ export class StrayFence implements ServerPart {
     return this.#holding?.leader ?? null;
   }
 
-  /** The decision is about this cluster. A later one on the same disk can be fenced again. */
+  /**
+   * True if an operator has kept this server as a cluster of its own. That holds for this cluster ID only, so a later
+   * cluster on the same disk can be fenced again.
+   */
   get isKept(): boolean {
     return this.#record?.isKept === true && this.#record.own === this.#options.cluster.value;
   }
@@ -186,7 +192,10 @@ export class StrayFence implements ServerPart {
     if (this.#addresses.length > 0 && !this.#isStopped) this.#timer = timers.after(ASK_MS, () => void this.#round());
   }
 
-  /** A stray server may have this one's node ID, so its entry for itself does not count. */
+  /**
+   * The voters of the other cluster that have this server's node ID or address. The other server may be a stray with
+   * this one's node ID, so its entry for itself does not count.
+   */
   #listingsIn(other: ClusterIdentity): ClusterIdentity["servers"] {
     const { id, address } = this.#options.cluster.own;
     const voters = other.servers.filter((each) => each.voter !== false && each.id !== other.id);
@@ -203,7 +212,7 @@ export class StrayFence implements ServerPart {
       if (said.cluster === holding?.cluster) this.#record = null;
       return;
     }
-    // Leaders of 0.8.0 tell no names, so they may know this one.
+    // Leaders of 0.8.0 do not report their servers' names, so a listing without a name is taken to mean this server.
     const isKnown = listings.some(
       ({ id, name }) => id === own.id || typeof name !== "string" || fold(name) === fold(own.name),
     );
@@ -245,7 +254,7 @@ export class StrayFence implements ServerPart {
     const why = claimedWarning(config.nodeName);
     if (isFenced) log("error", "this server is fenced, and serves only stale reads", { error: why });
     else log("info", "this server is no longer fenced, and serves as a cluster of its own");
-    // Otherwise client agents would find it, and be kept from their cluster.
+    // A fenced server stops gossiping. Otherwise client agents would find it, and be kept from their cluster.
     if (lan.gossip !== null) lan.gossip.mutedFor = isFenced ? strayWarning(config.nodeName) : null;
     server.fence = isFenced ? new OperationalError("no-leader", `No cluster leader: ${why}`, { status: 503 }) : null;
   }

@@ -20,11 +20,11 @@ import { StrayFence, type StrayFenceOptions } from "./stray-fence.ts";
 
 /** The least time between two questions to one address. */
 const ASK_MS = 1000;
-/** Covers the restart of a stray server. */
+/** How long an address still counts as a stray's after its last answer. It covers the restart of that server. */
 const FOUND_MS = 60_000;
 /** A warning is repeated this often while its cause lasts. */
 const WARN_MS = 600_000;
-/** Far above any real number of servers. */
+/** The size of the caches below, which is far above any real number of servers. */
 const KEPT_MAX = 256;
 
 /** The dependencies of `StrayServers`. */
@@ -33,7 +33,7 @@ export interface StrayServersOptions extends StrayFenceOptions {
   readonly cluster: ServerCluster;
 }
 
-/** One server's view of that. */
+/** What one server knows of strays: of other servers that are, and whether it is one itself. */
 export class StrayServers implements ServerPart {
   /** The last server of another cluster that counts on this one. */
   claimant: Peer | null = null;
@@ -60,7 +60,8 @@ export class StrayServers implements ServerPart {
     };
     dispatcher.serve(CLUSTER_PATH, (_from, body) => {
       const caller = decode(body);
-      // Client agents may call this too, so a question leads only to a warning, and to questions in turn.
+      // Client agents may call this too, so the caller's word is not trusted. It leads only to a warning, and to this
+      // server's own questions.
       if (server.isOpen && isClusterIdentity(caller) && cluster.isForeign(caller)) this.#report(caller);
       return encode(cluster.own);
     });
@@ -105,7 +106,8 @@ export class StrayServers implements ServerPart {
   /** Finds out who is at a server's address now. */
   async check({ address }: Pick<Peer, "address">): Promise<void> {
     const { timers, cluster } = this.#options;
-    // A question to a witness is billed, and its refusals say enough.
+    // An address that is a URL is a witness's. A question to it is billed and its refusals say enough, so it is asked
+    // only while this server lacks a cluster ID.
     if ((address.includes("://") && cluster.value !== "") || timers.now < (this.#nextMs.get(address) ?? 0)) return;
     this.#nextMs.set(address, Infinity);
     await this.#ask(address);

@@ -69,7 +69,7 @@ function healthByGossip({ group }: Server, members: readonly MemberView[]): Omit
   };
 }
 
-/** A series that vanished instead of falling to 0 would set off no alert. */
+/** Gives every kind a count, also 0. A series that vanished instead of falling to 0 would set off no alert. */
 const withZeros = (kinds: readonly string[], counts: ReadonlyMap<string, number>): Map<string, number> =>
   new Map([...kinds.map((kind) => [kind, 0] as const), ...counts]);
 

@@ -5,6 +5,7 @@ import type { Counter, Meter, Sample } from "../../util/metric-instruments.ts";
 import { RecentDurations } from "../../util/recent-durations.ts";
 import type { Logger } from "./logger.ts";
 
+/** The most series for the label `server`. `LISTENERS_MAX` is the same for `listener`. */
 const SERVERS_MAX = 64;
 const LISTENERS_MAX = 16;
 const SLOW_LOG_INTERVAL_MS = 10_000;

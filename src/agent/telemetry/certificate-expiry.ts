@@ -66,7 +66,7 @@ export class ExpiryMonitor {
       const days = (expiresAtMs - platform.wall()) / DAY_MS;
       const what = kind === "ca" ? "the TLS CA certificate" : "the TLS certificate";
       const fields = { file, expires: new Date(expiresAtMs).toISOString() };
-      // An issued certificate is short-lived and renews itself.
+      // A certificate without a file was issued by the servers. It is short-lived and renews itself.
       if (file === "") {
         if (days <= 0) log.error(`${what} has expired, and the servers have not renewed it`, fields);
       } else if (days <= 0) log.error(`${what} has expired: replace it and reload`, fields);

@@ -43,6 +43,7 @@ interface Gateway {
   readonly sleeps: boolean;
   /** Its reply to a ping has said that it is a Worker, where requests are billed. */
   isBilled: boolean;
+  /** It runs a version from before 0.8.0. */
   isOlder: boolean;
   /** Removed or replaced by a reload. The result of its pending ping is ignored. */
   isGone: boolean;

@@ -6,7 +6,7 @@ import type { Blobs } from "../../platform.ts";
 import { ChangeSignal } from "../../rpc/servers/change-signal.ts";
 import type { KnownDatacenter } from "../../rpc/route/datacenter-router.ts";
 
-/** Servers try to connect at least every five seconds. */
+/** How long requests wait. Servers try to connect at least every five seconds. */
 const WAIT_MS = 6000;
 const markOf = (datacenter: string): string => `awaited-datacenters/${datacenter}`;
 

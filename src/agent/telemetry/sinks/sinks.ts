@@ -18,7 +18,7 @@ const TIMEOUT_MS = 8000;
 /** How long a stopping agent waits for its last push. */
 const LAST_TIMEOUT_MS = 500;
 const REPLY_BYTES_MAX = 1024;
-/** A wrong Retry-After must not stop the metrics for longer. */
+/** The longest pause that a sink's Retry-After can ask for, so that a wrong one does not stop the metrics for long. */
 const PAUSE_MS_MAX = 600_000;
 
 type Send = (interval: Interval, signal: AbortSignal) => Promise<void>;

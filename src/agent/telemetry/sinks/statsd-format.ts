@@ -52,7 +52,10 @@ function timerPoints(sample: Sample, { count, min, max }: Figures, isWeighted: b
   return points;
 }
 
-/** Some servers truncate the inverse, and 1 / (1 / 93) is just below 93. */
+/**
+ * The sample rate of a point that stands for `weight` values. Some servers truncate the rate's inverse, and 1 / (1 /
+ * 93) is just below 93, so such a rate is lowered slightly.
+ */
 const rateOf = (weight: number): number => (1 / (1 / weight) < weight ? (1 - 1e-12) / weight : 1 / weight);
 
 /** Clients choose some label values, so separators must not get through. */
