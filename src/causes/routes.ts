@@ -1,5 +1,5 @@
-// Joins the mesh routes that lead nowhere, which have no healthy instance to send requests to, with the problems of the
-// catalog. So each cause still appears once.
+// Joins the mesh routes whose requests fail or fail over with the problems of the catalog, so that each cause still
+// appears once.
 import type { RouteProblem } from "../types/route-health.ts";
 import { type Catalog, entry, isFailure, orderOf } from "./catalog.ts";
 import type { HealthProblem } from "./problems.ts";

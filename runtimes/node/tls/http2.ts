@@ -47,8 +47,8 @@ export function http2Server(handle: Handle, options: HttpListenerOptions): (sock
     (request) => (isHeartbeat(request.method, request.target) ? handle(request) : busy),
     options,
   );
-  // `refusing` serves dismissed connections, and answers all but heartbeats with 429. It closes the session after the
-  // first request: without a GOAWAY, the client would try again on the same connection.
+  // `refusing` serves the connections that a limit has refused or evicted, and answers all but heartbeats with 429. It
+  // closes the session after the first request: without a GOAWAY, the client would try again on the same connection.
   refusing.on("session", (session) =>
     session.once("stream", (stream) => stream.once("close", () => setImmediate(() => session.close()))),
   );

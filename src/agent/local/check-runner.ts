@@ -233,8 +233,8 @@ export class CheckRunner {
     const isElsewhere = this.#remote?.runs(spec) === true;
     if (isElsewhere || spec.kind === "ttl" || spec.kind === "alias") this.#unrun.delete(id);
     else this.#unrun.add(id);
-    // An app that registers again through the API may have restarted, so that counts as a new try. A reload of the
-    // configuration says nothing about the app.
+    // An app that registers again through the API may have restarted, so its check starts afresh if it is critical or
+    // has a TTL. A reload of the configuration says nothing about the app.
     const isNewTry = source === "remote";
     this.#host.dispatch({ type: "add", id, serviceId, spec, status, output, kept, isDue, isNewTry, isElsewhere });
     if (isElsewhere) this.#remote?.set(id, spec);
