@@ -24,6 +24,8 @@ export function isLoopbackOnly(
 }
 
 /**
+ * Lists the addresses beyond loopback that are unprotected: those of the HTTP API unless ACLs deny by default, and
+ * those for other agents unless a gossip key or TLS keeps strangers out.
  * @param hasKey whether the agent has a gossip key. It may come from the data directory instead of `encrypt`.
  * @param reloaded the newest configuration, because a reload changes what TLS verifies
  */

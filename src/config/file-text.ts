@@ -15,7 +15,8 @@ export function fileText(bytes: Uint8Array): string {
 }
 
 /**
- * For certificates and credentials. What counts in them is ASCII, so a comment in another encoding does no harm.
+ * Like `fileText`, but never throws. It is for certificates and credentials: what counts in them is ASCII, so a comment
+ * in another encoding does no harm.
  */
 export function asciiFileText(bytes: Uint8Array): string {
   try {

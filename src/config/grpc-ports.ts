@@ -13,6 +13,7 @@ export interface GrpcVerdict {
   readonly warning: string | null;
 }
 
+/** The HTTP route that hands out a service's certificate and private key. */
 const LEAF_PATH = "/v1/agent/connect/ca/leaf/";
 const DEV_PORT = 8502;
 
@@ -23,7 +24,10 @@ export const grpcSetting = (port: GrpcPort): string => (port === "grpc" ? "ports
 export const isDefaultGrpcPort = ({ dev, ports, settings }: AgentConfig, port: GrpcPort): boolean =>
   port === "grpc" ? dev && ports.grpc === DEV_PORT : !settings.has("ports.grpc_tls");
 
-/** @param reloaded the newest configuration, because a reload changes what TLS verifies */
+/**
+ * Decides whether the port opens at this address, and what to warn of.
+ * @param reloaded the newest configuration, because a reload changes what TLS verifies
+ */
 export function grpcVerdict(
   config: AgentConfig,
   port: GrpcPort,
@@ -57,7 +61,11 @@ export function grpcVerdict(
   return { opens: true, warning };
 }
 
-/** True if a client at this address can already ask the HTTP API for a service's private key. */
+/**
+ * True if a client at this address can already ask the HTTP API for a service's private key.
+ * @param passesHttps whether the HTTPS port counts too. It does not if it demands a client certificate and the gRPC
+ * port does not.
+ */
 function servesLeaves({ addresses, httpConfig }: AgentConfig, host: string, passesHttps: boolean): boolean {
   if (httpConfig.blockEndpoints.some((prefix) => LEAF_PATH.startsWith(prefix) || prefix.startsWith(LEAF_PATH)))
     return false;

@@ -6,7 +6,8 @@ import { originFault, originOf } from "./remote-datacenters.ts";
 
 const SCHEME = /^https?:/i;
 /**
- * Full syncs are rare, because only the spoke itself changes its catalog entries and each sync wakes the datacenter.
+ * The shortest interval between an agent's full syncs with its hub. They are rare, because only the agent itself
+ * changes its catalog entries, and each sync wakes a datacenter that sleeps.
  */
 const ANTI_ENTROPY_MS = 900_000;
 

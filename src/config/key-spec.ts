@@ -1,4 +1,5 @@
-// The type of a configuration key's description, which comes from its row in `settings/`, and the types of its values.
+// The types that describe a configuration key and its values. Each key is declared once, by a "row": a property of a
+// class in `settings/`. Its `KeySpec` comes from that row.
 import type { RawObject } from "./syntax/raw-value.ts";
 
 /**

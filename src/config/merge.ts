@@ -63,6 +63,7 @@ export interface Merged {
   /** The keys set by files or flags, as opposed to defaults. */
   userKeys: ReadonlySet<string>;
   warnings: string[];
+  /** The file and line of each block, for later error messages. */
   places: Places;
 }
 
@@ -118,6 +119,7 @@ function sourceSettings(source: ConfigSource, errors: string[], places: Places):
   return settings;
 }
 
+/** Explains a syntax error in a file that was read as HCL only because its format was unknown. */
 function guess(name: string): string {
   const other = /\.(ya?ml|toml)$/i.exec(name)?.[1];
   if (other !== undefined) return `${other.replace("yml", "yaml").toUpperCase()} is not supported: write HCL or JSON`;

@@ -111,6 +111,7 @@ function mistaken(spec: KeySpec, value: RawValue): string {
   return `${quote(key)} = ${mistaken({ ...spec, type: spec.durations === true ? "duration" : "string" }, item)}`;
 }
 
+/** Describes a value for an error message, without quoting a string that may be a secret. */
 function describe(value: RawValue, path: string): string {
   // A cloud auto-join entry may contain secrets.
   if (typeof value === "string" && /\bprovider\s*=/.test(value)) return "a string";

@@ -43,7 +43,7 @@ export function restartWarning(diff: ReloadDiff): string | null {
 
 /**
  * Returns the protections whose new values wait for a restart, sorted. A protection is a key that keeps somebody out or
- * keeps data safe. Writing down a default changes nothing.
+ * keeps data safe. A key that was left out and is then set to its default does not count as changed.
  * @param hasKey whether the agent has a gossip key. A changed `encrypt` then only follows a rotation, which `keyring`
  * has already applied.
  */

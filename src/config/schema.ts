@@ -1,4 +1,5 @@
-// The table of all settings, and the keys that it declares. DESIGN.md says how to add a setting.
+// The table of all settings, and the keys that it declares. A "row" of it is a property of a class in `settings/`,
+// which declares a field of `AgentConfig` with its keys, types and defaults. DESIGN.md says how to add a setting.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
 import type { KeySpec } from "./key-spec.ts";
 import { AccessControlRows } from "./settings/acl-history-audit.ts";

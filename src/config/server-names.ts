@@ -15,7 +15,10 @@ function isServerName(name: string, domain: string): boolean {
 
 const wildcardOver = (name: string): string => name.replace(/^[^.]+/, "*");
 
-/** True if a certificate with this name could pose as a server. Every agent has `localhost`. */
+/**
+ * True if a certificate with this name could pose as a server. `localhost` does not count, because every agent's
+ * certificate has it.
+ */
 export function isReservedName(name: string, { domain, tls }: AgentConfig): boolean {
   const lower = name.toLowerCase();
   const overlaps = (own: string): boolean =>

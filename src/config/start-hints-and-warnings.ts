@@ -1,4 +1,5 @@
-// Hints for first-time users who start an agent without a required setting.
+// What an agent tells its operator when it starts: hints for first-time users who left out a required setting, and
+// warnings about settings that leave the agent open to the network.
 import { describeExposure } from "../util/describe-exposure.ts";
 import type { ConfigRefusal } from "./agent-config.ts";
 import type { AgentFlags } from "./agent-flags.ts";
@@ -8,7 +9,10 @@ import { type InterfaceAddress, privateIpv4 } from "./address-template/network-i
 
 const FIRST_SERVER = "-server -bootstrap-expect=1 -bind 127.0.0.1";
 
-/** Returns hints for these start-up errors, or none if the errors are clear enough. */
+/**
+ * Returns hints for these start-up errors, or none if the errors are clear enough.
+ * @param joinsBy how the hint names the agent's means of joining, if it was given one, such as an invitation.
+ */
 export function refusalAdvice(
   { codes = new Set() }: ConfigRefusal,
   flags: AgentFlags,
@@ -31,10 +35,11 @@ export function refusalAdvice(
       "For a secure datacenter that other machines can join: proconsul init",
     ];
   const hasOnlyFlags = !isInvited && flags.configPaths.length + flags.hcl.length === 0;
+  // Nothing tells the agent whether to start a datacenter or to join one.
   const isUntold = hasOnlyFlags && !has("bootstrap", "bootstrap_expect", "retry_join");
   const isServer = has("server") || codes.has("bootstrap-without-server");
   const isFirst = hasOnlyFlags && isServer && !has("retry_join") && Number(values.get("bootstrap_expect") ?? 1) <= 1;
-  // Without a key, anybody who reaches a server's ports can copy its data.
+  // Without a gossip key, anybody who reaches a server's ports can copy its data.
   if (isFirst && !has("bind_addr", "advertise_addr", "encrypt"))
     add("-bind 127.0.0.1", 'keeps other machines out; for a datacenter of several, use "proconsul init"');
   else if (codes.has("several-private-ipv4")) {

@@ -9,7 +9,8 @@ function acceptedKeys(settings: Settings, userKeys: ReadonlySet<string>): string
     const spec = configKeys.get(path);
     const value = settings.get(path);
     if (spec?.support !== "accepted" || value === undefined) continue;
-    // Disabling a missing feature or restating a default needs no warning.
+    // Disabling a missing feature or restating a default needs no warning. A key with `disable_` in its name turns its
+    // feature off with true, and any other key with false.
     const off =
       value === /\bdisable_/.test(path) ||
       value === "" ||

@@ -160,7 +160,7 @@ function ui({ uiConfig, dev }: AgentConfig, errors: string[]): void {
   if (provider !== null) errors.push(provider);
   const options = uiConfig.metricsProviderOptionsJson;
   if (!isJsonObject(options)) {
-    // In broken JSON, nothing tells which value is a password.
+    // The value may hold a password, and in broken JSON it cannot be found. So text with `:` or `=` is hidden whole.
     errors.push(
       "ui_config.metrics_provider_options_json must be empty or a string containing a valid JSON object. " +
         `received: ${quote(/[:=]/.test(options) ? hidden : options)}`,

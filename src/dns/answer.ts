@@ -27,9 +27,12 @@ export interface DnsAnswer {
   additionals: readonly ResourceRecord[];
   /** False when the answer may differ by client network (RFC 7871 §7.2.1). */
   global: boolean;
-  /** The answer can be reused while all of these results are fresh. Null if it is not cacheable. */
+  /**
+   * The results of the queries that the answer was built from. It can be reused while none of them has changed. Null if
+   * it is not cacheable.
+   */
   fresh: readonly Result[] | null;
-  /** False when no two rows share a key or a target. */
+  /** True if two rows may share a key or an SRV target. If false, `arrange` skips its search for duplicates. */
   alike: boolean;
   /** Picks the first row. If null, the choice is purely random. */
   deck: Deck | null;

@@ -27,16 +27,17 @@ export interface DnsServiceOptions {
   altDomain?: string;
   /** The agent's own datacenter. */
   datacenter: string;
+  /** Where nodes, services and prepared queries are looked up. */
   source: DnsSource;
   /** Shuffles answers and recursors, and generates the ids of forwarded questions. */
   random: Random;
-  /** The size of the cache of replies. The default suits a machine. */
+  /** The size of the cache of replies. The default suits an agent on an ordinary machine. */
   cacheBytes?: number | undefined;
   /** Milliseconds since the epoch, used for the SOA serial. */
   wall(): number;
   /** Called for each question about the catalog, cached or not. If it returns false, the reply is SERVFAIL. */
   admit?(): boolean;
-  /** Called for each question over UDP that needs a lookup. If it returns true, there is no reply. */
+  /** Load shedding: called for each question over UDP that needs a lookup. If it returns true, there is no reply. */
   sheds?(datacenter: string): boolean;
 }
 
@@ -170,7 +171,7 @@ export class DnsService {
     return answer.then((later) => this.#finish(query, later, reverse));
   }
 
-  /** An address that is not in the catalog may be known to a recursor. */
+  /** Replies with the answer. A reverse lookup that the catalog cannot answer goes to the recursors instead. */
   #finish(query: Query, answer: DnsAnswer, reverse: boolean): Awaitable<Uint8Array> {
     if (reverse && answer.rcode === RCODE.NXDOMAIN && this.#context.config.recursors.length > 0) {
       return this.#foreign(query);
@@ -178,6 +179,7 @@ export class DnsService {
     return this.#reply(query, answer, 0);
   }
 
+  /** Forwards a question that this agent cannot answer to the recursors. Without any, the reply is REFUSED. */
   #foreign(query: Query): Awaitable<Uint8Array> {
     if (this.#context.config.recursors.length === 0) return this.#bare(query, RCODE.REFUSED);
     this.counters.forwarded += 1;

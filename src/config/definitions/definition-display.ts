@@ -25,7 +25,8 @@ export function hideInText(text: string): string {
 }
 
 function hideInJson(label: string, value: unknown): unknown {
-  // A switch is no secret, and a number is one only if its name ends like one, unlike `max_tokens` or `token_ttl`.
+  // A boolean is never a secret. A number is one only if its name ends like a secret's: `password` does, but
+  // `max_tokens` and `token_ttl` do not.
   if (typeof value === "boolean" || (typeof value === "number" && !/(?:token|secret|key|pass\w*|pwd)$/i.test(label)))
     return value;
   if (isSecret(label) || /auth$/i.test(label)) return hidden;

@@ -27,6 +27,7 @@ export const checksOf = ({ reader, warnings }: RowContext): ParsedCheck[] =>
 export const watchesOf = ({ reader }: RowContext): WatchDefinition[] =>
   decodeAll(reader, "watches", "watch", (raw) => decodeWatchDefinition(raw, true));
 
+/** Returns the check. Throws if it would run a script or a Docker command while script checks are disabled. */
 function runnable(reader: SettingReader, check: ParsedCheck): ParsedCheck {
   const mayRun = reader.bool("enable_script_checks") || reader.bool("enable_local_script_checks");
   if (!mayRun && (check.type === "script" || check.type === "docker")) throw checkError(check, SCRIPTS_ARE_OFF);

@@ -113,6 +113,7 @@ export function decodeServiceDefinition(raw: unknown, options: DefinitionOptions
   return service;
 }
 
+/** @param depth 0 for the service itself, and 1 for its sidecar, which may not have a sidecar of its own. */
 function definitionOf(raw: unknown, options: DefinitionOptions, depth: number): ServiceDefinition {
   const given = decodeDefinition(fields[options.source], raw, options);
   const fromFile = options.source === "file";
@@ -268,7 +269,9 @@ export function catalogServiceFault(node: string, service: JudgedService): strin
   return storedServiceFault(node, service) ?? (faults.length > 0 ? faultList(faults) : taggedAddressFault(service));
 }
 
-/** The part of that validation which Consul also applies in a transaction. */
+/**
+ * Checks only the metadata and weights: the part of `catalogServiceFault` that Consul also applies in a transaction.
+ */
 export function storedServiceFault(node: string, service: JudgedService): string | null {
   const meta = metadataFault(service.meta, service.kind);
   if (meta === null) return weightsFault(service.weights);

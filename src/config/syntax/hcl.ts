@@ -42,7 +42,7 @@ class HclParser {
   }
 
   document(): RawDocument {
-    // Only a comment can have kept this text from being read as JSON.
+    // `parseHcl` passes text that begins with `{` to the JSON parser, so here a comment must have come before the `{`.
     if (this.#token.type === "{") throw new ConfigSyntaxError({ line: 1, column: 1 }, "JSON allows no comments");
     return { root: this.#items("end", 0), positions: this.#positions };
   }
@@ -97,6 +97,7 @@ class HclParser {
     if (!positions.has(key)) positions.set(key, first.position);
   }
 
+  /** The current token's type. As a call, it escapes TypeScript's narrowing, which does not see `#advance`. */
   #tokenType(): Token["type"] {
     return this.#token.type;
   }
@@ -185,7 +186,10 @@ class HclParser {
 
 const HIDDEN = "<hidden>";
 
-/** A token for a message. One that is out of place may be a secret without its quotes, or the rest of one. */
+/**
+ * Formats a token for an error message. A misplaced word or string may be a secret whose quotes were forgotten, or the
+ * rest of one, so it is hidden unless it looks like ordinary words.
+ */
 function shown({ type, value }: Token): string {
   const text = String(value);
   return (type === "identifier" || type === "string") && !isWords(text) ? HIDDEN : text;

@@ -107,7 +107,8 @@ class ConfigJsonParser {
       if (this.#peek() !== '"') throw this.#unexpected("a key in double quotes");
       const start = this.#at;
       const key = this.#string();
-      // As in Consul the last value wins, but it must not drop a whole block or list, such as a service.
+      // For a repeated key the last value wins, as in Consul. But if the earlier one is a block or a list, such as a
+      // service, it would be lost silently, so that is an error.
       if (this.#members === undefined && object[key] && typeof object[key] === "object")
         throw this.#error(start, `duplicate key ${quote(key)}`);
       positions.set(key, this.#counter.position(start));
