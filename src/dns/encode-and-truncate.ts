@@ -82,8 +82,8 @@ export function encodeReply(writer: WireWriter, form: ReplyForm, sections: Secti
       draft.cut(most);
       draft.trimAdditionals();
     }
-    // Measure a count-limited reply uncompressed, because a relay may re-encode it without compression. With
-    // long aliases, that could cost the address.
+    // A reply that `udp_answer_limit` has cut is measured uncompressed, because a relay may re-encode it without
+    // compression. One with CNAMEs is still measured compressed: their long names could push out the address.
     fit(draft, size - UDP_HEADER_BYTES, size, compress && (!few || aliases > 0));
     truncated = draft.count < total || sections.more;
   }
@@ -151,6 +151,7 @@ class Draft {
   readonly #form: ReplyForm;
   readonly #answers: readonly ResourceRecord[];
   readonly #all: readonly ResourceRecord[];
+  /** The first additional record for each owner name. Null until `trimAdditionals` is called. */
   #byOwner: Map<string, ResourceRecord> | null = null;
   /** Whether the writer's content is compressed; null if that content is out of date. */
   #written: boolean | null = null;

@@ -50,7 +50,10 @@ export type CacheLookup = { encoded: Encoded } | { answer: DnsAnswer; slot: numb
 
 export class ReplyCache {
   readonly #entries = new Map<number, Entry>();
-  /** An entry keeps the rows behind it in memory, so it must go even if nobody asks its question again. */
+  /**
+   * Looks for stale entries, a few at each insertion. An entry keeps its answer's records in memory, so a stale one
+   * must go even if nobody asks its question again.
+   */
   readonly #sweep = new Sweep(() => this.#entries.entries());
   readonly #random: Random;
   readonly #bytesMax: number;

@@ -82,7 +82,7 @@ class Resolution {
   readonly #context: ResolveContext;
   readonly #client: DnsClientTraits;
   readonly #domain: string;
-  /** All results used so far; null once any result is not cacheable. */
+  /** The results of all lookups so far. The answer stays cached until one changes. Null once it must not be cached. */
   #fresh: Result[] | null = [];
 
   constructor(context: ResolveContext, client: DnsClientTraits, domain: string) {
@@ -202,7 +202,10 @@ class Resolution {
     return { ...answer, rows, shuffle, limit: srv ? 0 : asked.config.aRecordLimit };
   }
 
-  /** Builds address rows. If there are only host names, returns a CNAME to one of them plus its resolved records. */
+  /**
+   * Builds address rows. If there are only host names, returns a CNAME to one of those of the best rank, plus its
+   * resolved records.
+   */
   *#addressRows(
     instances: readonly DnsInstance[],
     wan: boolean,
@@ -439,6 +442,7 @@ function healthy(instances: readonly DnsInstance[], onlyPassing: boolean): reado
     : instances;
 }
 
+/** A prepared query's order of instances, such as by distance: the lowest rank comes first. Null if there is none. */
 type Ranks = PreparedQueryResult["ranks"];
 
 const ranked = (row: DnsRow, rank: number | undefined): DnsRow => (rank === undefined ? row : { ...row, rank });

@@ -61,7 +61,10 @@ export interface PreparedQueryResult extends Result {
   datacenter: string;
   /** The query's TTL, or null to use the service's. */
   ttlSeconds: number | null;
-  /** A rising rank for each instance, for example by distance. Those of equal rank take turns, and with null all do. */
+  /**
+   * Each instance's rank, in ascending order, for example by distance. Instances of equal rank are shuffled in each
+   * reply. If it is null, all are shuffled.
+   */
   ranks: readonly number[] | null;
 }
 

@@ -19,7 +19,10 @@ export function serviceTtlSeconds(config: Pick<DnsConfig, "serviceTtlSeconds">, 
   return found;
 }
 
-/** Returns the longest TTL that a caller of the service may get. Callers may ask in lower case. */
+/**
+ * Returns the longest TTL that a DNS answer for the service may have. Questions are matched in lower case, so the TTL
+ * of that spelling counts too.
+ */
 export const longestTtlSeconds = (config: Pick<DnsConfig, "serviceTtlSeconds">, service: string): number =>
   Math.max(serviceTtlSeconds(config, service), serviceTtlSeconds(config, service.toLowerCase()));
 
