@@ -7,7 +7,10 @@ import type { Cause } from "./first-causes.ts";
 
 const configDir = ({ ConfigDir }: AgentFacts): string => (ConfigDir ? forShell(ConfigDir) : "<config directory>");
 
-/** `causes`, corrected by what the agent knows of its address. */
+/**
+ * Returns `causes` (the root causes that doctor has found), with a lost or changed address in place of those that it
+ * explains.
+ */
 export function withAddressCause({ agent }: Facts, causes: Cause[]): Cause[] {
   if (agent instanceof Unknown) return causes;
   if (agent.LostAddress !== undefined) {
@@ -39,6 +42,7 @@ function lost(agent: AgentFacts, { Address, Given, Had, Present }: LostAddress):
   };
 }
 
+/** The finding for an agent that has a new address and reaches no server, as when all machines have moved. */
 function stranded(agent: AgentFacts): Omit<Finding, "Severity"> {
   const write = writeSecret('retry_join = ["<server address>"]', `${configDir(agent)}/zz-join.hcl`, agent.DataDir);
   return {

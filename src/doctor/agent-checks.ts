@@ -1,4 +1,5 @@
-// The checks of the agent that was asked, and of its machine.
+// The checks that `doctor` makes of the agent that it asks, and of its machine: ports, settings, tokens, certificates,
+// disk and memory. A check returns its findings. An empty list is a pass, and null leaves it out of the report.
 import { describeExposure } from "../util/describe-exposure.ts";
 import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
@@ -14,11 +15,13 @@ import {
 } from "./finding.ts";
 import { notLoaded } from "./memory-checks.ts";
 
+/** A certificate in a file is reported once it has this many days left. */
 const CERTIFICATE_DAYS = 30;
-/** A managed certificate is renewed when 15 days are left. */
+/** The same for an agent that `init` set up. It renews its certificate when 15 days are left. */
 const MANAGED_DAYS = 10;
 const CRITICAL_DAYS = 7;
 const OPEN_FILES_MIN = 4096;
+/** The used share of the disk from which it is reported. The next three are such shares too. */
 const DISK_FULL = 0.9;
 /** From 80%, V8 ends a process that spends most of its time collecting garbage. */
 const HEAP_FULL = 0.7;
@@ -47,7 +50,7 @@ export function idleSettings({ IdleSettings }: AgentFacts): CheckVerdict | null 
   );
 }
 
-/** Protections that a reload could not apply. Null if the agent names none. */
+/** Changed settings that protect the agent or its data, but need a restart. Null if the agent names none. */
 export function pendingRestart({ PendingProtections }: AgentFacts): CheckVerdict | null {
   if (PendingProtections === undefined) return null;
   const Problem = `The configuration has changed ${PendingProtections.join(", ")}, but the agent still runs as before.`;
@@ -55,7 +58,7 @@ export function pendingRestart({ PendingProtections }: AgentFacts): CheckVerdict
   return [{ Severity: "critical", Problem, Remedy, Commands: [RESTART] }];
 }
 
-/** A Worker's secrets. Null for any other agent. */
+/** A Worker's secrets that could be guessed. Null for any other agent. */
 export function workerSecrets({ WeakSecrets }: AgentFacts): CheckVerdict | null {
   const finding = (name: string): Finding => ({
     Severity: "critical",
@@ -67,7 +70,7 @@ export function workerSecrets({ WeakSecrets }: AgentFacts): CheckVerdict | null 
 }
 
 function token(kind: "agent" | "dns", state: TokenState, harm: string, agent: AgentFacts): CheckVerdict {
-  // A Worker has no files.
+  // `Exposure` is null only on a Worker, which has no configuration files.
   const isKept = agent.KeepsTokens || agent.Exposure === null;
   const name = kind === "dns" ? "DNS token" : "agent token";
   if (state === "good" || state === "unused") return [];
@@ -101,7 +104,7 @@ export function registrations({ Unsynced = [], NotLoaded, Node, Exposure }: Agen
   const [first] = Unsynced;
   if (first === undefined) return [];
   const names = some(Unsynced.map(({ Kind, ID }) => `${Kind} ${ID}`));
-  // A Worker has no files.
+  // `Exposure` is null only on a Worker, which has no configuration files.
   const inSettings = Exposure === null ? "in CONFIG and deploy" : "in its file and reload";
   return [
     {
@@ -147,7 +150,7 @@ export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter
   });
 }
 
-/** What the last lock-out has left to do. */
+/** What the last lock-out has left to do. A lock-out shuts out a compromised node by replacing the keys it knew. */
 export function lockOut({ LockOut }: AgentFacts): CheckVerdict {
   if (LockOut === undefined) return [];
   const { Finished, Datacenter, Nodes, ReplacesAuthority, OutdatedFile, OpenTokens } = LockOut;
@@ -197,7 +200,7 @@ export function openFiles({ OpenFilesMax }: AgentFacts): CheckVerdict {
 
 /** The file system of the data directory. */
 export function disk({ Disk, DataDir, Exposure }: AgentFacts): CheckVerdict {
-  // A Worker has no directory, but it does store data.
+  // A Worker (`Exposure` is null) has no directory, but it does store data.
   if (DataDir === "" && Exposure !== null) return [];
   if (Disk === null) return notTold("the use of its disk");
   const bytes = partOf(Disk.Bytes);

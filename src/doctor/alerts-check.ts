@@ -1,4 +1,5 @@
-// The check that alerts survive a change of the leader, which sends them with its own settings.
+// Checks that all servers have the same alert receivers. Only the leader sends alerts, with its own settings, so after
+// an election they could otherwise stop or go elsewhere.
 import { type Facts, Unknown } from "./facts.ts";
 import { some, type CheckVerdict } from "./finding.ts";
 
@@ -13,6 +14,7 @@ export function alerts({ agent }: Facts): CheckVerdict | null {
   // A read replica never leads, so it may do without.
   const leaders = known.filter(({ ReadReplica }) => !ReadReplica);
   const shares = (key: string): number => leaders.filter((each) => each.key === key).length;
+  // The others are compared with a server that has the most common set of receivers.
   const [model] = known.filter(({ key }) => key !== "").toSorted((a, b) => shares(b.key) - shares(a.key));
   if (model === undefined) return null;
   const silent = Servers.filter(({ Settings, ReadReplica }) => Settings === null && !ReadReplica).map(

@@ -1,9 +1,11 @@
-// The check of continuous backups.
+// The check that continuous backups are set up and working, and that a recent snapshot is "proven": it has passed a
+// test restore.
 import { type BackupStatus, NO_KEY } from "../types/backup.ts";
 import { forShell } from "../util/shell-word.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import { DAY_MS, type Finding, RESTART, some, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
 
+/** How old the newest proven snapshot may be, unless two snapshot intervals are longer. */
 const PROOF_AGE_MS = 2 * DAY_MS;
 const KEYGEN = "(umask 077; set -C; proconsul keygen > backup.key)";
 const WHERE = "on a machine that has access to the storage";
@@ -14,7 +16,10 @@ type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> & Partial<AgentFa
 export const backups = ({ agent, backup }: Facts): CheckVerdict =>
   backup instanceof Unknown ? [backup] : backupFindings(backup, agent instanceof Unknown ? null : agent);
 
-/** The same for a known state. The page's view of backups takes its remedies from here. */
+/**
+ * The findings for a backup status, which is null if backups are off. The web UI takes its remedies from here too.
+ * @param known the agent's facts, as far as the caller has them.
+ */
 export function backupFindings(backup: BackupStatus | null, known: Known | null): Finding[] {
   if (backup === null) {
     const Problem = "There is no continuous backup.";
@@ -99,7 +104,10 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
 const copyFrom = (source: string): string =>
   `Copy the backup block of ${source}, and its key file, to each server that lacks them or has others. Only the agent's user may read the key. Then restart those servers one at a time.`;
 
-/** The command asks the agent for the archive's URL, but gets neither a password nor the key. */
+/**
+ * Returns the `backup verify` command to suggest. That command asks the agent for the archive's URL, but gets neither a
+ * password in it nor the key, so those must be given as arguments.
+ */
 function verify({ KeyID, Datacenter }: BackupStatus, known: Known | null, flags: string): string {
   const file = known?.BackupKeyFile ? forShell(known.BackupKeyFile) : "<key file>";
   const url = known?.BackupUrlHasSecrets ? ` -datacenter=${forShell(Datacenter)} '<backup.to>'` : "";

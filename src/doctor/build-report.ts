@@ -1,4 +1,6 @@
-// From facts to a report. It is a pure function, which the command `doctor` and the web UI share.
+// Runs all of doctor's checks on the gathered facts, and builds the report. It is a pure function, which the command
+// `doctor` and the web UI share. One root cause, such as a wrong clock, makes many checks fail. So causes are looked
+// for first, and the checks that fail because of one are "folded": listed as unchecked, with a pointer to it.
 import { withAddressCause } from "./address-causes.ts";
 import {
   agentToken,
@@ -56,7 +58,7 @@ const ofAgent =
   ({ agent }) =>
     agent instanceof Unknown ? [agent] : check(agent);
 
-/** Among findings of one severity, an earlier check is the worse. */
+/** The checks by name. The report lists findings of one severity in this order, so the more serious come first. */
 const CHECKS: Readonly<Record<string, Check>> = {
   ports: ofAgent(ports),
   "worker-secrets": ({ agent }) => (agent instanceof Unknown ? null : workerSecrets(agent)),
@@ -93,7 +95,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "mesh-rules": meshRules,
 };
 
-/** These need no leader. */
+/** The checks that need no leader, and so are not folded when there is none. */
 const OWN_CHECKS = ["ports", "pending-restart", "disk", "heap", "certificates", "open-files", "overload", "speed"];
 /**
  * These checks fail if the agent runs under another datacenter's name than it was set up for. Their remedies, such as

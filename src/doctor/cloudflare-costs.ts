@@ -61,7 +61,7 @@ export const billOf = (month: Used, storedBytes: number): number =>
     PLAN_DOLLARS + priceOf(PRICES.StoredBytes, storedBytes),
   );
 
-/** Computes each amount. */
+/** Builds a `Used` by calling `amount` for each quota. */
 export const eachQuota = (amount: (quota: keyof Used) => number): Used => ({
   Requests: amount("Requests"),
   RowsWritten: amount("RowsWritten"),
@@ -73,7 +73,7 @@ export const eachQuota = (amount: (quota: keyof Used) => number): Used => ({
 export interface UsageForecast {
   readonly today: Used;
   readonly storedBytes: number;
-  /** At the pace of yesterday and today, or at the steady one if that is faster. */
+  /** The day's total by 00:00 UTC, at the pace of yesterday and today, or at that of `steady` if it is faster. */
   readonly byMidnight: Used;
   /** A day at the pace between the last two readings. Null if there is only one. */
   readonly present: Used | null;
@@ -88,7 +88,10 @@ export interface UsageForecast {
 
 /** A pace is taken over at least this time, so that a first import does not look like a habit. */
 const PACE_MS_MIN = 6 * HOUR_MS;
-/** The counts are estimates, and Cloudflare enforces a cap a little late. */
+/**
+ * Use above this multiple of a free cap shows that the account is on the paid plan. The margin is there because the
+ * counts are estimates, and Cloudflare enforces a cap a little late.
+ */
 const PAID_SHARE = 1.2;
 
 /** A pace is steady once it has lasted for this many spans. A span is the time between two readings of the counts. */

@@ -1,4 +1,5 @@
-// The checks of the datacenter. Any of its agents gives the same results.
+// Doctor's checks of the datacenter as a whole: failure tolerance, the number of servers, clocks and versions. Any of
+// its agents gives the same results.
 import type { FormatHoldUp } from "../types/format-hold-up.ts";
 import { means } from "../types/error-phrases.ts";
 import { forShell } from "../util/shell-word.ts";
@@ -6,14 +7,15 @@ import { type Facts, type GroupFacts, type ServerClock, Unknown } from "./facts.
 import { type Finding, RESTART, SET_CLOCK, some, type CheckVerdict } from "./finding.ts";
 import { isExplainedBySpeed } from "./speed-check.ts";
 
+/** Clocks that differ by this much get a warning. */
 const SKEW_MS = 2000;
-/** Half of what agents with a gossip key accept. */
+/** From this difference it is critical. It is half of the 60 s at which agents with a gossip key refuse calls. */
 const CRITICAL_SKEW_MS = 30_000;
 const SERVERS_MIN = 3;
 
 type Voters = GroupFacts["Servers"];
 
-/** A witness is among the voters. */
+/** Runs `judge` on the voters, which include a witness, or says why they cannot be judged. */
 function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: number) => CheckVerdict): CheckVerdict {
   if (!(agent instanceof Unknown) && agent.OnWorkers)
     return [new Unknown("Cloudflare replicates the storage of a datacenter on Workers", "unsupported/not-applicable")];
@@ -101,7 +103,7 @@ export const serverCount = (facts: Facts): CheckVerdict =>
 /** The servers' clocks against each other. */
 export function clocks({ agent, group }: Facts): CheckVerdict {
   if (agent instanceof Unknown) return [agent];
-  // A client agent is refused for its clock like a server.
+  // A client agent's own clock is compared too, because its calls are also refused if that clock is wrong.
   const own: ServerClock = { Node: agent.Node, OffsetMs: 0, RoundTripMs: 0, Error: "" };
   const Clocks = agent.Server || agent.Clocks.length === 0 ? agent.Clocks : [...agent.Clocks, own];
   // The agent asks only the servers that it believes to be alive. A witness has no clock that matters.

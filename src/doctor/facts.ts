@@ -1,4 +1,4 @@
-// What `doctor` knows before it judges.
+// The facts that `doctor` gathers from an agent's HTTP API. Its checks read nothing else.
 import { type Meaning, means } from "../types/error-phrases.ts";
 import type { Exposure } from "../util/describe-exposure.ts";
 import type { AlertStatus } from "../types/alerts.ts";
@@ -41,7 +41,7 @@ export interface SharedSettings {
   HadBackup: boolean;
 }
 
-/** What a server said of them. */
+/** One server's reply when it was asked for its `SharedSettings`. */
 export interface ServerSettings {
   Node: string;
   ReadReplica: boolean;
@@ -66,7 +66,7 @@ export interface Pace {
   MissingHistory?: { Index: number; Error: string };
 }
 
-/** What an agent said of that. */
+/** One agent's reply when it was asked for its `Pace`. */
 export interface AgentPace {
   Node: string;
   /** Null if the agent did not say. */
@@ -137,7 +137,7 @@ export interface LostAddress {
   Present: string[];
 }
 
-/** What an invited Worker says of its link. */
+/** What a Worker that an invitation has linked to this cluster, as another datacenter, says of that link. */
 export interface WorkerFacts {
   Name: string;
   Address: string;
@@ -176,7 +176,7 @@ export interface LockOutFacts {
   OpenTokens: number;
 }
 
-/** A used part of a whole. */
+/** How much of a limited resource, such as a disk or the heap, is in use. */
 export interface Fill {
   Used: number;
   Limit: number;
@@ -203,10 +203,11 @@ export interface AgentFacts {
   OnWorkers: boolean;
   /** Only from a Worker: the names of its secrets that could be guessed. */
   WeakSecrets?: string[];
+  /** The addresses that anybody on the network can use. Null on a Worker, which has no ports. */
   Exposure: Exposure | null;
   /** A warning for each setting that would keep somebody out, but has no effect. Absent if there is none. */
   IdleSettings?: string[];
-  /** The protections that a reload found changed, and that wait for a restart. Absent if there is none. */
+  /** The changed settings that protect the agent or its data, and wait for a restart. Absent if there is none. */
   PendingProtections?: string[];
   Tokens: { Agent: TokenState; DNS: TokenState };
   /** The first 100 services and checks that the agent cannot update in the catalog. */
@@ -224,12 +225,15 @@ export interface AgentFacts {
   /** Absent without gossip. */
   Reach?: Reach;
   Strays?: StrayServer[];
-  /** Empty at the newest format version. Absent if the leader could not be asked. */
+  /** Who keeps the group from the newest format version. Absent if the leader could not be asked. */
   FormatHoldUps?: FormatHoldUp[];
   LostAddress?: LostAddress;
   /** Only from a server, and absent if there is none. At most 16. */
   LostDatacenters?: LostDatacenter[];
-  /** Absent if there is none. At most 16. A text says why the leader could not be asked. */
+  /**
+   * The failing links to other datacenters, at most 16. Absent if there is none. A string says why the leader could not
+   * be asked.
+   */
   BrokenLinks?: BrokenLink[] | string;
   /** From a server: the invited Workers that it is connected to. A Worker lists itself if it refuses a cluster. */
   Workers?: WorkerFacts[];
@@ -241,7 +245,7 @@ export interface AgentFacts {
   LostLog?: boolean;
   /** Set on a voter if its leader says that it lacks entries that it has acknowledged. */
   LostEntries?: boolean;
-  /** From a server without a leader. */
+  /** The voters that have lost their data. Only from a server without a leader. */
   Emptied?: EmptiedVoters;
   /** `acl.enable_token_persistence`. */
   KeepsTokens: boolean;
@@ -283,11 +287,11 @@ export interface RecoveryFileFacts {
   Changed: string[];
   /** The saved file has a backup or a key that the leader lacks, so a new file could not open that archive. */
   LosesBackup?: boolean;
-  /** Absent unless an agent was started with a secret. */
+  /** Absent unless an agent was started with `PROCONSUL_SECRET`. */
   Secrets?: SecretsFacts | undefined;
 }
 
-/** The running agents that were started with a secret. */
+/** The running agents that were started with `PROCONSUL_SECRET`, with which one joins again after losing its disk. */
 export interface SecretsFacts {
   /** The names of those whose secret is not a current one. */
   Outdated: string[];

@@ -17,7 +17,7 @@ export interface Finding {
   readonly Otherwise?: { readonly Remedy: string; readonly Commands: readonly string[] };
 }
 
-/** An empty list is a pass. */
+/** A check's findings, and an `Unknown` for whatever it could not judge. An empty list is a pass. */
 export type CheckVerdict = readonly (Finding | Unknown)[];
 
 /** A day. */
@@ -39,13 +39,19 @@ export const some = (names: readonly string[]): string =>
 export const writeSecret = (text: string, file: string, dataDir: string): string =>
   `(umask 077; echo ${forShell(text)} > ${file}${dataDir && ` && chown --reference=${forShell(dataDir)} ${file}`})`;
 
-/** The command that puts one of the agent's tokens in its configuration. The file's name sorts last, so it counts. */
+/**
+ * The command that puts one of the agent's tokens in its configuration. The file's name sorts last, so it overrides the
+ * other files.
+ */
 export function configFile(kind: "agent" | "dns" | "replication", { ConfigDir, DataDir }: AgentFacts): string {
   const file = `${ConfigDir ? forShell(ConfigDir) : "<config directory>"}/zz-${kind}-token.hcl`;
   return writeSecret(`acl { tokens { ${kind} = "<SecretID>" } }`, file, DataDir);
 }
 
-/** The command that makes such a token. Its first description tells the servers which machine it belongs to. */
+/**
+ * The command that creates an agent token or a DNS token. For an agent from `init`, the description with which it is
+ * created tells the servers which machine it belongs to.
+ */
 export function createToken(kind: "agent" | "dns", { Node, Datacenter, Managed }: AgentFacts): string {
   const grant =
     kind === "dns" ? "-templated-policy=builtin/dns" : `-node-identity=${forShell(`${Node}:${Datacenter}`)}`;

@@ -15,7 +15,7 @@ export type Cause = Finding & { Check: string };
 const LEADERLESS: readonly Meaning[] = ["no-leader", "not-caught-up", "replica-cut-off"];
 const UNRESOLVED: readonly Meaning[] = ["token-unresolved", "token-unchecked"];
 const START = "systemctl start proconsul";
-/** An earlier fault explains a later one. */
+/** If a server's ports show several faults, the first in this list is reported, because it explains the later ones. */
 const ORDER: readonly Fault[] = ["clock", "expired", "authority", "own-certificate", "key", "foreign"];
 
 const names = (servers: readonly ServerProbe[]): string => some(servers.map(({ Name }) => Name));
@@ -39,6 +39,7 @@ export const isLeaderless = ({ agent, group }: Facts): boolean =>
     ? agent.means(...UNRESOLVED) || (group instanceof Unknown && group.means(...LEADERLESS))
     : group instanceof Unknown && (isCutOff(agent) || group.means(...LEADERLESS));
 
+/** A server's main fault, or "" if it has none. `blocked` means that one of its ports answers and another does not. */
 function faultOf(server: ServerProbe, agent: AgentFacts): Fault | "blocked" | "" {
   const fault = ORDER.find((each) => has(server, each));
   // A server that `init` has set up signs new certificates for itself, so it never runs out of valid ones. If one seems
@@ -51,7 +52,7 @@ function faultOf(server: ServerProbe, agent: AgentFacts): Fault | "blocked" | ""
   return server.Ports[0]?.Fault ?? "";
 }
 
-/** The causes, the first one first. Empty if the agent has a leader, and every server is well or merely down. */
+/** The root causes, the most basic first. Empty if the agent has a leader, and every server is well or merely down. */
 export function firstCauses(facts: Facts): Cause[] {
   const { agent } = facts;
   const renamed = agent instanceof Unknown ? null : renamedDatacenter(agent);
@@ -96,6 +97,7 @@ const uncheckedToken = critical(
   "proconsul doctor -data-dir=<data directory>",
 );
 
+/** @param isOwn true if no server accepts this agent, so that the fault is likely to be its own. */
 function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentFacts, isOwn: boolean): Cause {
   const { Node, DataDir } = agent;
   const who = names(servers);
@@ -204,6 +206,7 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
     : cause;
 }
 
+/** The finding for a quorum that is lost because voters have lost their data, perhaps while others are down. */
 function emptiedQuorum(agent: AgentFacts, emptied: EmptiedVoters, down: readonly ServerProbe[]): Cause {
   const Problem = `${agent.Node} reaches no leader. ${describeEmptied(emptied)}.`;
   const isHere = emptied.Survivors.includes(agent.Node);
@@ -218,6 +221,7 @@ function emptiedQuorum(agent: AgentFacts, emptied: EmptiedVoters, down: readonly
   return { ...critical("quorum", Problem, `Nothing is lost if ${names(down)} can run again.`, START), Otherwise };
 }
 
+/** The last resort for a lost quorum. `agent` is the server on which to run it, or null if that is not this agent. */
 function recovery(agent: AgentFacts | null): NonNullable<Finding["Otherwise"]> {
   const Remedy =
     "Only if they are gone for good, and not merely cut off, recover on a server that is left. This loses the writes that only they had, and they cannot return with their data. The dry run says what is at risk.";

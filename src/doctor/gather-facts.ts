@@ -21,6 +21,7 @@ import {
 
 /** How long to wait for the facts: longer than an agent holds a request while there is no leader. */
 export const GATHER_MS = 20_000;
+/** Values of a member's `Status` in /v1/agent/members. */
 const ALIVE = 1;
 const FAILED = 4;
 const REASON_CHARS_MAX = 300;
@@ -39,8 +40,9 @@ export const readBackup = (transport: Transport, options: RequestOptions): Promi
   });
 
 /**
+ * Asks the agent's routes for all facts.
  * @param signal aborts after `GATHER_MS`
- * @param describe words a failure to connect
+ * @param describe puts a failure to connect in words
  * @param key shows that the caller operates the agent's machine, in case the token cannot be checked
  * @returns `Unknown` if the agent answered nothing at all
  */
@@ -133,7 +135,7 @@ export async function gather(
     const route = "operator/recovery-file";
     const read = async (): Promise<RecoveryFileFacts> =>
       (await transport.read<RecoveryFileFacts>(route, options)).value;
-    // It needs the same right and the same leader, so it would only fail again, and slowly.
+    // This route needs the same right and the same leader as autopilot's. If that failed, it would too, and slowly.
     const recovery = group instanceof Unknown ? group : await ask(route, read, ({ Changed }) => Array.isArray(Changed));
     return { ...facts, recovery };
   }

@@ -8,7 +8,7 @@ function nameOf(folder: string | null): string {
   return folder === "" ? "keys outside any folder" : JSON.stringify(folder);
 }
 
-/** Null unless the journal has dropped such values lately. */
+/** Null unless the journal has dropped old versions of large values in the last day. */
 export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): CheckVerdict | null {
   if (CrowdedFolders === undefined) return null;
   const then = OnWorkers ? "Deploy the Worker again." : "Do so on all servers, and restart them one at a time.";

@@ -1,4 +1,5 @@
-// Whether a leader has lately had no room for idempotency keys.
+// Checks whether a leader's table of idempotency keys has lately been full. A client sends such a key with a write, so
+// that a repeat of the write is not applied twice.
 import { fullKeysText, SEND_FEWER_KEYS } from "../types/full-keys.ts";
 import type { AgentFacts } from "./facts.ts";
 import type { CheckVerdict } from "./finding.ts";

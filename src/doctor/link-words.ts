@@ -1,4 +1,5 @@
-// Puts a broken link to another datacenter in words. `doctor` and alerts share them.
+// Describes a failing link to another datacenter, and its remedy. `doctor` and alerts share these texts. The link's
+// "source" is the datacenter that this one replicates from.
 import { LACKS_RIGHT, means } from "../types/error-phrases.ts";
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
 import { type BrokenLink, OWN_KEYS_REMEDY } from "../types/broken-link.ts";
@@ -16,7 +17,7 @@ export function linkProblem({ Source, Kinds }: BrokenLink): string {
   return `The replication of ${Kinds.map((kind) => COPIED[kind] ?? kind).join(" and ")} from ${Source} fails${effect}.`;
 }
 
-/** Whether the link waits for an operator to accept a loss. */
+/** Whether replication waits until an operator accepts that it will discard records of this datacenter. */
 export const awaitsOperator = ({ Code, Error }: BrokenLink): boolean => means(Code, Error, "awaits-follow");
 
 /** What to do about it. */

@@ -4,7 +4,7 @@ import { HELD_WARNING, type HeldMemory, heldText, MAKE_ROOM } from "../types/hel
 import type { AgentFacts } from "./facts.ts";
 import type { Finding, CheckVerdict } from "./finding.ts";
 
-/** From here on, an ordinary registration may not fit. */
+/** The share of the budget from which memory counts as full: an ordinary registration may then not fit. */
 const FULL = 0.98;
 
 const AGENT = "registrations with the agent";

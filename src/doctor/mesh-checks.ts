@@ -33,7 +33,7 @@ function findingOf(row: XdsUnobeyed): Finding {
   };
 }
 
-/** One finding for each of the first that the token may read, and one for the rest. */
+/** One finding for each of the first ten entries or proxies that the token may read, and one for all the rest. */
 export function meshRules({ mesh = new Unknown("Not asked") }: Facts): CheckVerdict {
   if (mesh instanceof Unknown) return [mesh];
   const rows = [...mesh.Entries, ...mesh.Proxies];

@@ -2,7 +2,10 @@
 import { type Facts, Unknown } from "./facts.ts";
 import { some, type CheckVerdict } from "./finding.ts";
 
-/** Null unless another agent does. The agent that is asked has findings of its own, with the remedy. */
+/**
+ * Null unless another agent has the gossip tag `trouble`. The agent that is asked is left out, because other checks
+ * report its problems, with the remedy.
+ */
 export function otherAgents({ agent, members }: Facts): CheckVerdict | null {
   if (agent instanceof Unknown || members instanceof Unknown) return null;
   const names = (members.troubled ?? []).filter((name) => name !== agent.Node);

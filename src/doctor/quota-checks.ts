@@ -4,9 +4,12 @@ import { forecast, FREE_CAPS, FREE_STORED_BYTES, QUOTA_NAMES, QUOTAS } from "./c
 import { type Facts, Unknown } from "./facts.ts";
 import type { Finding, CheckVerdict } from "./finding.ts";
 
-/** The counts are estimates, and the account's other objects count too. */
+/**
+ * The share of a cap from which to warn. It leaves a margin, because the counts are estimates, and the account's other
+ * objects count too.
+ */
 const WARNING_SHARE = 0.8;
-/** The time awake is missing, because one object cannot reach that cap. */
+/** Advice on how to use less of each quota. The time awake is missing, because one object cannot reach that cap. */
 const LESS = {
   Requests:
     'let clients watch instead of polling, run checks less often, give "run" a client agent, and drop takeoverMs',

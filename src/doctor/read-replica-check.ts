@@ -4,7 +4,7 @@ import { type Facts, Unknown } from "./facts.ts";
 import { RESTART, some, type CheckVerdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 
-/** Null unless one has failed. To an agent that is cut off, all seem so. */
+/** Null unless one has failed. Also null without a leader, because to an agent that is cut off all seem to have. */
 export function readReplicas(facts: Facts): CheckVerdict | null {
   const { failedReadReplicas: failed = [] } = facts.members instanceof Unknown ? {} : facts.members;
   const [first] = failed;

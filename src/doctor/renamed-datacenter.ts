@@ -3,7 +3,7 @@ import { forShell } from "../util/shell-word.ts";
 import type { AgentFacts } from "./facts.ts";
 import { type Finding, RESTART } from "./finding.ts";
 
-/** Null if the name is unchanged, or if a token for the new one shows that the change was meant. */
+/** Null if the name is unchanged, or if the agent's token works under the new name, which shows that it was meant. */
 export function renamedDatacenter({ Node, Datacenter, SetUpFor, Server, Tokens }: AgentFacts): Finding | null {
   if (SetUpFor === undefined || SetUpFor === Datacenter || Tokens.Agent === "good") return null;
   const wanName = `${Node}.${Datacenter}`;

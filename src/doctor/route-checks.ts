@@ -1,4 +1,4 @@
-// The check of routes, splits and failovers that lead to no healthy instance.
+// The check of mesh routes, splits and failovers that lead to no healthy instance.
 import type { RouteProblem } from "../types/route-health.ts";
 import { type Facts, Unknown } from "./facts.ts";
 import { type Finding, some, type CheckVerdict } from "./finding.ts";
@@ -10,7 +10,7 @@ const severityOf = (problems: readonly RouteProblem[]): Finding["Severity"] =>
   problems.some(({ State }) => State === "failing") ? "critical" : "warning";
 const textOf = ({ Service, Cause, Effect }: RouteProblem): string => `${Service} ${Cause}. ${Effect}`.trim();
 
-/** One finding for each of the first causes, and one for the rest. */
+/** One finding for each of the first ten problems, and one for all the rest. */
 export function routes({ routes: health = new Unknown("Not asked") }: Facts): CheckVerdict {
   if (health instanceof Unknown) return [health];
   const { Problems, More, Partial } = health;

@@ -12,10 +12,13 @@ import {
 import { type AgentFacts, type Pace, Unknown } from "./facts.ts";
 import type { Finding, CheckVerdict } from "./finding.ts";
 
+/** A process is starved if it was held up for this share of the time. */
 const STARVED_SHARE = 0.25;
+/** A disk is slow if a write of the Raft log takes this long on average. */
 const SLOW_WRITE_MS = 100;
-/** A few slow writes may be chance. */
+/** That average counts only over this many writes, because a few slow ones may be chance. */
 const WRITES_MIN = 4;
+/** A disk is also slow if one write has been waiting for this long. */
 const STUCK_MS = 2000;
 const LINKS_MAX = 8;
 
@@ -55,7 +58,7 @@ function slowLinks(agent: AgentFacts): LinkFigures[] {
     );
   }
   const slow = [...byEnds.values()].filter(isSlowLink);
-  // The servers of two datacenters share their way, so one finding stands for all.
+  // All links to another datacenter cross the same network, so only the worst of them is reported.
   slow.sort(
     (a, b) => Number(isThinLink(b)) - Number(isThinLink(a)) || (b.ReplicationLagMs ?? -1) - (a.ReplicationLagMs ?? -1),
   );
@@ -65,8 +68,8 @@ function slowLinks(agent: AgentFacts): LinkFigures[] {
 }
 
 /**
- * Joins the figures that the two ends have for one link. One end may take the queue of the other's transfer for
- * distance, so the shorter round trip counts.
+ * Joins the figures that the two ends have for one link. A transfer that fills the link's queue lengthens the round
+ * trip that an end measures, which looks like distance. So the shorter round trip counts.
  */
 function merged(link: LinkFigures, back: LinkFigures): LinkFigures {
   const later = (a: LinkFigures["Sent"], b: LinkFigures["Sent"]): LinkFigures["Sent"] =>
@@ -132,7 +135,10 @@ function ofLink(link: LinkFigures): Finding {
   };
 }
 
-/** Null without a finding for a Worker, which can measure little. */
+/**
+ * Reports starved processes, slow disks and slow links. A Worker can measure little, so there the lack of findings
+ * gives null instead of a pass.
+ */
 export function speed(agent: AgentFacts): CheckVerdict | null {
   const all = measured(agent);
   const silent = agent.Paces.filter(({ Pace }) => Pace === null);

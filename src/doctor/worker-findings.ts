@@ -5,7 +5,7 @@ import { forShell } from "../util/shell-word.ts";
 import { Unknown, type WorkerFacts } from "./facts.ts";
 import { type Finding, type CheckVerdict, WRANGLER_ENV } from "./finding.ts";
 
-/** For one that refuses this cluster's key. */
+/** The finding for a Worker that refuses this cluster's key, because it lacks the invitation. */
 export const uninvitedWorker = (name: string, address: string): Finding => ({
   Severity: "critical",
   Problem: `The Worker ${name} is cut off, because it lacks this invitation. Tokens that were deleted here may still work there.`,
@@ -22,7 +22,7 @@ export const uninvitedWorker = (name: string, address: string): Finding => ({
   },
 });
 
-/** For one whose tunnel is open. Empty if all is well. */
+/** The findings for a Worker that this cluster is connected to. Empty if all is well. */
 export function workerFindings({ Name, Address, LacksTokens, Broken, Refused, Error }: WorkerFacts): CheckVerdict {
   if (Error !== undefined) return [new Unknown(`The Worker ${Name} could not be asked: ${Error}`)];
   const atWorker = `-http-addr=${forShell(Address)} -token=<its PROCONSUL_TOKEN>`;

@@ -1,5 +1,5 @@
-// Filters for the `visible` of endpoints. Each returns its input unchanged if nothing is hidden, so that the answer and
-// its encodings stay shared.
+// Filters that remove from an answer what a token may not read. Endpoints use them in their `visible`. Each returns its
+// input unchanged if nothing is hidden, so that clients can still share one answer and its encodings.
 import { type Rights, toRead } from "../acl/rights.ts";
 import type { ServiceInstance } from "../state/reads/results.ts";
 import type { HealthCheck } from "../types/records.ts";

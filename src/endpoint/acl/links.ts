@@ -62,18 +62,27 @@ export function withCurrentLinks<T extends LinkedGrants>(state: StateStore, row:
   return copy;
 }
 
-/** Builds an answer from a whole table, and makes it depend on all policies and roles too. */
+/**
+ * Builds an answer from a whole table. A blocking query on it also wakes when any policy or role changes, because the
+ * answer shows their names.
+ */
 export const linkedRead = <T>(state: StateStore, read: StoreRead<unknown>, value: T): StoreRead<T> =>
   state.alsoOn({ ...read, value }, [ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC]);
 
-/** The topics of the policies and roles that stored rows link to. Missing ones count, as replication may bring them. */
+/**
+ * The topics (what a blocking query waits on) of the policies and roles that stored rows link to. Missing ones count,
+ * as replication may bring them.
+ */
 export const linkedTopics = (rows: readonly (LinkedGrants | null)[]): string[] =>
   rows.flatMap((row) => [
     ...(row?.Policies ?? []).map(({ ID }) => aclPolicyTopic(ID)),
     ...(row?.Roles ?? []).map(({ ID }) => aclRoleTopic(ID)),
   ]);
 
-/** Builds an answer from one part of a table, whose stored rows are `rows`. */
+/**
+ * Builds an answer from the rows that match a filter, such as the tokens of one policy. `part` is the topic of that
+ * subset, and `rows` are its rows as stored.
+ */
 export const linkedPart = <T>(state: StateStore, part: string, rows: readonly LinkedGrants[], value: T): StoreRead<T> =>
   state.alsoOn({ value, index: 1, topics: [] }, [part, ...linkedTopics(rows)]);
 

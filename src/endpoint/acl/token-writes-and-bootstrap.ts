@@ -157,7 +157,8 @@ export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, StoredToken>
     const SecretID = givenId("BootstrapSecret", secret) || newId();
     const expected = state.aclResetIndex();
     const resetIndex = expected === 0 ? 0 : await acl.takeResetIndex(expected);
-    // The store checks this again. Refusing here stops anonymous requests from filling the log.
+    // The store checks this again when it applies the command. Refusing here too stops anonymous requests from filling
+    // the Raft log.
     const refusal = bootstrapRefusal(expected, resetIndex);
     if (refusal !== null) throw new OperationalError(refusal.code, refusal.message);
     const Description = "Bootstrap Token (Global Management)";
