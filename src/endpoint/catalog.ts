@@ -45,7 +45,8 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   isSheddable: (request) => !hasHeartbeat(request),
   isBatchable: true,
   replay: written,
-  // As in Consul, anybody may resend an unchanged node. But only its owner's request reaches the log.
+  // As in Consul, anybody may resend an unchanged node. But only a token that may write the node gets its request into
+  // the log: for any other, `denied` reports success and writes nothing.
   needs(request, state) {
     const needs = registerNeeds(request, state);
     return needs.length > 0 ? needs : nodeNeeds(state, request.node);
@@ -72,7 +73,10 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   },
 };
 
-/** A forwarded request may be malformed. */
+/**
+ * True if a check is a heartbeat: one whose TTL the leader keeps, and which each registration renews. It guards against
+ * malformed input, because a forwarded request has not been validated yet.
+ */
 const hasHeartbeat = (request: CatalogRegister): boolean =>
   Array.isArray(request?.checks) && request.checks.some((check) => check && isHeartbeat(check));
 
@@ -250,8 +254,8 @@ export function visibleOfService<T extends ServiceInstance>(
 }
 
 /**
- * The `wide` of those endpoints. Only a filter expression makes them slow. Without one, the tokens that may see
- * the whole answer share it.
+ * Builds the `wide` (the read in steps, see wide-reads.ts) of the endpoints that list one service's instances. Only a
+ * filter expression makes them slow. Without one, the tokens that may see the whole answer share it.
  */
 export function filteredInSteps<A extends ServiceArgs, T extends ServiceInstance>(
   run: (state: StateStore, args: A) => StoreRead<readonly T[]>,

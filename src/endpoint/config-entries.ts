@@ -31,7 +31,10 @@ export interface ConfigEntriesArgs {
   filter: string;
 }
 
-/** The entries of a kind, sorted by name. It takes a feature to apply the filter. */
+/**
+ * The entries of a kind, sorted by name. This endpoint of the core ignores the filter expression, which a feature
+ * applies.
+ */
 export const configEntryList: QueryEndpoint<ConfigEntriesArgs, readonly ConfigEntry[]> = {
   kind: "query",
   name: "config-entry.list",

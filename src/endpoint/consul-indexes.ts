@@ -20,11 +20,11 @@ import type { NodeServicesArgs, ServiceArgs } from "./catalog.ts";
 import type { Narrowing } from "./filter-and-sort.ts";
 
 /**
- * The topics that a query's index follows besides its own. The topics in each list also have the effects of the lists
- * below it.
+ * The topics that a query's index follows besides its own. A topic names a part of the store, such as all nodes, and
+ * has the index of that part's last change. The topics in each list also have the effects of the lists below it.
  */
 export interface Wider {
-  /** A change ends a wait. */
+  /** A change ends a blocking query that is waiting. */
   readonly wakes?: readonly string[];
   /** A query that arrives with an index from before a change is answered at once. */
   readonly raises?: readonly string[];
@@ -60,7 +60,8 @@ function ofService({ service, connect, isMerged }: ServiceArgs, value: unknown, 
   if (exists && !connect && !isMerged) return null;
   const shows = [...(exists ? [] : CATALOG), ...(connect || isMerged ? [CONFIG_TOPIC] : [])];
   if (!connect) return { shows };
-  // Consul keeps a link that `*` has made, even if the service joins the mesh. The links of all gateways count too.
+  // A gateway's entry with the service `*` links it to every service. Consul keeps such a link even if the service
+  // joins the mesh. The links of all gateways count too.
   return {
     wakes: withWildcard(state, "terminating-gateway"),
     raises: [serviceTopic(service)],

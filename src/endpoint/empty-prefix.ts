@@ -1,5 +1,5 @@
-// As in Consul, an empty prefix has the index of all keys. Spring Cloud Consul relies on that. It polls its prefixes in
-// turn, and never updates the index of an empty one, which therefore must not block.
+// As in Consul, the list of a prefix without keys has the index of all keys. Spring Cloud Consul relies on that. It
+// polls its prefixes in turn, and never updates the index of an empty one, which therefore must not block.
 import type { StoreRead } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { kvPrefixTopic } from "../state/topic.ts";

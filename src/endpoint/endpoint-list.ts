@@ -27,7 +27,10 @@ const isEndpoint = (value: unknown): value is StoreEndpoint =>
 export const endpointsIn = (...modules: readonly object[]): StoreEndpoint[] =>
   modules.flatMap((module) => Object.values(module) as unknown[]).filter(isEndpoint);
 
-/** Those that agents call all the time. The others are in agent/actions/endpoint-list.ts. */
+/**
+ * The endpoints that agents call all the time, each with its form for idempotency keys if it has one. The others are in
+ * agent/actions/endpoint-list.ts.
+ */
 export const commonEndpoints: readonly StoreEndpoint[] = endpointsIn(
   catalog,
   coordinate,

@@ -77,13 +77,19 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   storedToken?(args: A, state: StateStore): TokenSecret;
   /** Runs on one consistent view. @throws OperationalError for invalid arguments. */
   run(state: StateStore, args: A): StoreRead<R>;
-  /** Takes the place of `run` and `visible` if there are many rows. A query that grows with the store needs it. */
+  /**
+   * Takes the place of `run` and `visible` if there are many rows, and works in steps so that other requests get their
+   * turn. A query that grows with the store needs it.
+   */
   readonly wide?: WideRead<A, R>;
   /** Takes the place of `wide` if its rows could not be shared, and the caller takes them in pages. Null declines. */
   lazy?(state: StateStore, args: A, rights: Rights): StoreRead<LazyList<R>> | null;
   /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */
   key(args: A): string | null;
-  /** The server's `PastReader` answers it in place of `run`. Without `after`, that may take long. */
+  /**
+   * Marks a query about the past, which the server's `PastReader` answers in place of `run`. Without `after`, that may
+   * take long.
+   */
   readonly search?: { after?(args: A): number };
 }
 
@@ -170,7 +176,7 @@ export interface PrepareContext {
   newId(): string;
   /** True while a lost lock on `key` may not be taken again (Consul's lock delay). */
   lockDelayed(key: string): boolean;
-  /** Restarts a session's TTL. False if that is strict, and its expiry is already in the log. */
+  /** Restarts a session's TTL. False if the session has `StrictTTL`, and its expiry is already in the log. */
   renewSession(session: Session): boolean;
   /** Resolves with `answer` once a quorum has confirmed that this server still leads. */
   confirmed<T>(answer: T): Promise<T>;

@@ -24,7 +24,7 @@ export interface LinkStatus {
   lastSuccessMs: number | null;
   lastErrorMs: number | null;
   lastError: string;
-  /** Its full code. */
+  /** The full code of `lastError`. */
   lastErrorCode?: string;
   nextAttemptMs: number | null;
 }
@@ -37,12 +37,12 @@ export interface FederationStatus {
   configured: string;
   /** The other known datacenters. */
   known: string[];
-  /** Those that are invited Workers. Absent if there is none. */
+  /** The datacenters that are Workers linked by an invitation. Absent if there is none. */
   workers?: string[];
   links: LinkStatus[];
   /** Absent while ACLs are off. `hasAllTokens` is false until the first copy of the global tokens is complete. */
   acl?: { replicatesTokens: boolean; hasReplicationToken: boolean; hasAllTokens: boolean };
-  /** Only from an invited Worker. */
+  /** A second cluster that this datacenter refuses to be linked to. Only from an invited Worker. */
   refused?: RefusedCluster;
 }
 
@@ -50,6 +50,6 @@ export interface FederationStatus {
 export interface FederationView {
   readonly primary: Primary;
   readonly status: FederationStatus;
-  /** Returns the status and wakes resting links, whose status may be out of date. */
+  /** Returns the status for a client. It also wakes the links that have paused, whose status may be out of date. */
   wanted(): FederationStatus;
 }

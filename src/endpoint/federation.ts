@@ -16,7 +16,7 @@ export function missingTokens({ datacenter, acl }: FederationStatus): string {
 /** The origin of a write that a secondary forwards to the primary. */
 export interface Forwarded {
   from: string;
-  /** The primary's epoch, as known to the sender. */
+  /** The primary's epoch, as known to the sender. The epoch rises each time the primary moves. */
   epoch: number;
 }
 

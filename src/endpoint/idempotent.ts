@@ -83,7 +83,8 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
       const { state } = context;
       const first = firstOf(state, call);
       if (first !== undefined) return { answer: answerOf(plain, { verdict: "replayed", result: first.Result }) };
-      // A write of several steps should be refused before the first, or not at all.
+      // When the table of keys or the memory is nearly full, a write of several steps, such as deleting a large tree,
+      // should be refused before its first step or not at all.
       const step = plain.stepOf?.(state, call.args);
       const owner = state.formatVersion >= forgottenStarts.formatVersion ? ownerOf(request) : "";
       if ((step !== "later" && state.held?.isFillingUp === true) || (step === "first" && !state.hasSpareKeys(owner))) {
@@ -97,8 +98,8 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
 }
 
 /**
- * The table of idempotency keys is shared out among callers. This says whose share a write takes. Without ACLs, apps
- * may still send tokens of their own.
+ * The table of idempotency keys is shared out among clients. This says whose share a write takes: its token's accessor.
+ * Without ACLs there is none, but apps may still send tokens of their own, so a hash of that is used.
  */
 function ownerOf({ accessor = "", token = "" }: { accessor?: string; token?: string } = {}): string {
   return accessor !== "" || token === "" ? accessor : sha256(utf8(token)).subarray(0, 4).toHex();
@@ -118,7 +119,8 @@ function withKey<A, R>(
   prepared: Prepared<R>,
 ): Prepared<KeyedAnswer<R>> {
   const needs = plain.needs(args, context.state);
-  // It writes nothing however often it comes, and anybody may send it, so it must take no room.
+  // This request writes nothing however often it comes, and anybody may send it. So it must take no room in the table
+  // of idempotency keys.
   if ("answer" in prepared && (prepared.isRenewal || !needs.some(({ access }) => access === "write")))
     return { answer: andThen(prepared.answer, (value): KeyedAnswer<R> => ({ verdict: "honoured", value })) };
   const idempotency: IdempotencyKey = { id, request, sequence, startMs };

@@ -70,7 +70,7 @@ export interface KVTouched extends Pick<KVSince, "Identity" | "Index"> {
   Touched: number[];
 }
 
-/** The most watches in one compact stream, and so in one `kvTouched`. */
+/** The most watches in one compact stream (many watches over one connection), and so in one `kvTouched`. */
 export const COMPACT_WATCHES_MAX = 256;
 
 /** Blocks until one of several keys or prefixes has changed after its own index. Ask with the lowest of those. */
@@ -96,7 +96,7 @@ function checked(all: readonly SinceArgs[]): readonly SinceArgs[] {
   throw new OperationalError("invalid-request", `kv.touched takes 1 to ${COMPACT_WATCHES_MAX} keys with their indexes`);
 }
 
-/** All entries under a prefix. Null if something else is asked for. */
+/** The first answer of a watch on a prefix: all its entries, read row by row. Null for one key or a later answer. */
 function lazyState(state: StateStore, args: SinceArgs, rights: Rights): StoreRead<LazyList<KVSince>> | null {
   if (!args.recurse || args.index !== 0) return null;
   const empty = state.kvSinceWith(args, []).value;

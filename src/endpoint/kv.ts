@@ -186,7 +186,9 @@ export interface KvDeleteArgs {
 
 /** A tree of up to this many keys is deleted in one write, so nobody sees half of it, and it can be undone. */
 const DELETED_AT_ONCE = 16_384;
-/** A larger tree takes several writes anyway. Small ones hold up the servers less. */
+/**
+ * The keys that each write deletes from a larger tree. It takes several anyway, and small ones block the servers less.
+ */
 const DELETED_IN_A_BATCH = 2048;
 
 function batchOf(state: StateStore, { key, isRest }: KvDeleteArgs): number {
@@ -224,7 +226,7 @@ export function copyProblem(state: StateStore, key: string, isTree: boolean): st
   const rule = state.copyOf(key, isTree);
   if (rule === null) return null;
   const { ToPrefix, From, Prefix } = rule;
-  // Until the first copy, the keys there are this datacenter's own.
+  // Until replication has made its first copy, keys that already exist under the prefix are this datacenter's own.
   if (state.link(linkKey(rule)).value === null && state.hasKeys(ToPrefix)) return null;
   return `${JSON.stringify(ToPrefix)} is a copy of ${JSON.stringify(Prefix)} in datacenter ${From}: write it there (kv_replication)`;
 }

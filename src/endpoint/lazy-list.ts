@@ -40,7 +40,7 @@ export function lazyEntries<R>(
   return { ...read, expiry };
 }
 
-/** @param rowsOf must leave out what is hidden. */
+/** A lazy list over the keys under a prefix. @param rowsOf must leave out what the token may not read. */
 export function lazyKeys<R>(
   state: StateStore,
   prefix: string,
@@ -60,7 +60,9 @@ function* hidesKey(keys: OrderedMapView<unknown>, prefix: string, rights: Rights
   return false;
 }
 
-/** The same read with all its rows. @param field see `list` of an endpoint. */
+/**
+ * The same read with all its rows. @param field the answer's field that holds the list, unless it is the list itself.
+ */
 export function wholeList<R>(read: StoreRead<LazyList<R>>, field?: string): StoreRead<Work<Shown<R>>> {
   return { ...read, value: collected(read.value, field) };
 }

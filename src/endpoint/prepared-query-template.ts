@@ -6,9 +6,12 @@ import type { PreparedQuery } from "../types/records.ts";
 import { toUserMap } from "../util/user-map.ts";
 
 const TEMPLATE_TYPE = "name_prefix_match";
-/** It also takes a variable without an end. Otherwise the search for that end would start again at each `${`. */
+/**
+ * Matches `${…}`, and also a `${` that is never closed. Otherwise the search for its `}` would start again at each
+ * later `${`, which takes quadratic time.
+ */
 const VARIABLE = /\$\{([^}]*)(\}|$)/g;
-/** The number of variables multiplies with the length of the name. */
+/** Bounds the text that variables expand to. A template with many of them would multiply a long requested name. */
 const FILLED_MIB_MAX = 4;
 
 type Template = Pick<PreparedQuery, "Name" | "Template" | "Service">;

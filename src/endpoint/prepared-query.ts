@@ -154,7 +154,7 @@ export interface QueryExecution {
   /** The matching healthy instances, not yet shuffled: in catalog order, or nearest first if `sorted`. */
   nodes: readonly InstanceHealth[];
   sorted: boolean;
-  /** A rank for each of the sorted instances. Those of equal rank take turns. Without it, the order is fixed. */
+  /** A rank for each of the sorted instances. Those of equal rank may be shuffled. Without it, the order is fixed. */
   ranks?: readonly number[];
   /** Set after a failover. Names the datacenter that supplied the instances. */
   elsewhere: Pick<FailoverResult, "datacenter" | "failovers"> | null;
@@ -224,7 +224,7 @@ function nearestFirst(
   return { nodes: rows.map(({ row }) => row), sorted: true, ranks };
 }
 
-/** The rank of each instance, or null if all of them take turns. */
+/** The rank of each instance, or null if they are not sorted, so that all may be shuffled. */
 export const ranksOf = ({ nodes, sorted, ranks }: QueryExecution): readonly number[] | null =>
   sorted ? (ranks ?? [...nodes.keys()]) : null;
 

@@ -18,7 +18,7 @@ export interface RightsReach {
 }
 
 const OF_CATALOG: readonly Resource[] = ["node", "service", "intention", "session", "query"];
-/** The endpoints that show and change nothing without one of those. */
+/** The endpoints that show and change nothing for a token without a right to one of those resources. */
 const CATALOG_ENDPOINTS = [
   /^(?:catalog|coordinate|health|session)\./,
   /^ui\.(?:node|service|gateway)/,
@@ -39,6 +39,7 @@ export function reachOf(rights: Rights): RightsReach {
   return reach;
 }
 
+/** The ranges of readable keys. Access can change only where a rule begins or ends, so only those keys are tested. */
 function readableKeys(rights: Rights): KeySpan[] {
   const borders = (rights.keyRules ?? []).flatMap(({ name, isPrefix }) => [
     name,

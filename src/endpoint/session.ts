@@ -1,4 +1,5 @@
-// Sessions: https://developer.hashicorp.com/consul/api-docs/session.
+// Sessions: https://developer.hashicorp.com/consul/api-docs/session. A "strict" session has `StrictTTL`, which Consul
+// does not have: it expires on time, without Consul's slack of up to twice the TTL.
 import { type Need, type Rights, toWrite } from "../acl/rights.ts";
 import type { CommandResult } from "../state/command.ts";
 import { strictLimitMs } from "../state/lock-delay-rules.ts";
@@ -77,7 +78,10 @@ function nodeOf(draft: SessionDraft, state: StateStore): string {
   return draft.Node || (state.healthService("consul").value.find(isPassing)?.Node.Node ?? "");
 }
 
-/** Without a TTL, nothing would end a session whose node is gone. A check would go with the node, and end it. */
+/**
+ * True if the session may outlive its node: it has a TTL and no checks. Without a TTL, nothing would end it once the
+ * node is gone. A check would be removed with the node, and so end it.
+ */
 const endsOnlyByTtl = (session: Unindexed<Session>): boolean =>
   session.TTL !== "" && parseDuration(session.TTL) > 0 && checkIds(session).length === 0;
 
@@ -138,7 +142,8 @@ export const sessionRenew: CommandEndpoint<string, Session | null> = {
   prepare(context, id): Prepared<Session | null> {
     const session = context.state.session(id).value;
     if (session === null || !context.renewSession(session)) return { answer: null };
-    // A strict TTL has no slack for a leader that was replaced unawares, as when its machine was suspended.
+    // A leader may have been replaced unawares, as when its machine was suspended. A strict TTL has no slack for that,
+    // so a quorum must first confirm that this server still leads.
     return { answer: session.StrictTTL === true ? context.confirmed(session) : session };
   },
 };

@@ -67,7 +67,7 @@ export function seesResult(rights: Rights, result: StoreTxnResult): boolean {
   return rights.meets({ ...checkOwner(result.Check), access: "read" });
 }
 
-/** The outcomes that were filtered in steps, with the rights that this was done for. */
+/** Outcomes from which hidden results were already removed, with the rights used, so that it is not done twice. */
 export const filteredFor: WeakMap<StoreTxnOutcome, Rights> = new WeakMap();
 
 function visibleResults(outcome: StoreTxnOutcome, rights: Rights): StoreTxnOutcome {

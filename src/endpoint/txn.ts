@@ -125,7 +125,7 @@ function outcomeOf(result: CommandResult): StoreTxnOutcome {
 function writeProblem(state: StateStore, { verb, key, ttlMs, by }: StoreTxnOperation & { kind: "kv" }): string | null {
   if (!isAddedVerb(verb)) return copyProblem(state, key, verb === "delete-tree");
   refuseDuringMigration(state);
-  // Without this, a server that dropped the field on the way would make the key lasting.
+  // A server on the way may have dropped the field. Without this check, the key would then be written with no TTL.
   if ((verb === "increment" ? by : ttlMs) === undefined)
     return `${verb} needs ${verb === "increment" ? "By" : "a TTL"}`;
   return copyProblem(state, key, false) ?? twoWayProblem(state, key);
