@@ -35,7 +35,7 @@ const alertsStatus: AgentAction<null, LeaderStatus> = {
     const isOperator = rights.allows("operator", "", "read");
     // The reason may be an error of the leader's disk.
     const hidesReason = status.State === "blocked" && !isOperator;
-    // Only an operator learns whether some are hidden.
+    // Only an operator learns whether some are hidden. For anybody else, `Partial` is set whenever alerts are on.
     const isPartial = isOperator ? shown.length < status.Alerts.length : status.State !== "off";
     return {
       ...status,

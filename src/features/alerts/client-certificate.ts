@@ -11,7 +11,10 @@ export const EXPIRY_TAG = "cert_ends";
 const WEEK_MS = 7 * 86_400_000;
 const CHECK_MS = 60_000;
 
-/** When a certificate expires, if that is soon. Otherwise 0. Every renewal is due before the last tenth. */
+/**
+ * The earliest expiry of the agent's certificates that is near, or 0 for none. Near means within a week and in the last
+ * tenth of the certificate's life. Every renewal is due before that tenth.
+ */
 export function nearExpiryMs(platform: Platform): number {
   const soon = (platform.tls?.expiries() ?? [])
     .filter(
@@ -22,7 +25,7 @@ export function nearExpiryMs(platform: Platform): number {
   return soon.length === 0 ? 0 : Math.min(...soon);
 }
 
-/** The part that keeps the tag true. */
+/** Returns the part that checks the certificates each minute, and sets or removes the tag. */
 export function announceExpiry(agent: Agent): FeaturePart {
   const { platform, timers } = agent;
   let timer: Timer | null = null;

@@ -14,7 +14,10 @@ export const TROUBLE_TAG = "trouble";
 export type Trouble = "address" | "servers" | "agent-token" | "dns-token" | "registrations";
 
 const CHECK_MS = 30_000;
-/** Trouble must show twice, because the pool takes a moment to notice a dead server. */
+/**
+ * Trouble is announced only if a second check after this time finds it too, because the pool takes a moment to notice a
+ * dead server.
+ */
 const CONFIRM_MS = 10_000;
 const PING_MS = 5000;
 
@@ -48,9 +51,9 @@ async function isDeleted({ resolver }: Agent, secret: string): Promise<boolean> 
 
 async function troubleOf(agent: Agent): Promise<Trouble | ""> {
   const { lan, tokens, config } = agent;
-  // Its own calls still arrive, so the pool never finds it dead.
+  // An agent that has lost its address can still call others, so the pool never finds it dead.
   if (hasLostAddress(agent)) return "address";
-  // The servers then miss this agent too, or tell of their own trouble.
+  // If it knows no live server, the servers miss this agent too, or report their own trouble.
   if (lan.servers.length === 0) return "";
   if (!(await reachesServer(agent))) return "servers";
   if (await isDeleted(agent, tokens.agent)) return "agent-token";
@@ -59,7 +62,7 @@ async function troubleOf(agent: Agent): Promise<Trouble | ""> {
   return agent.local.hasRefusedFailure === true ? "registrations" : "";
 }
 
-/** The part that keeps the tag true. */
+/** Returns the part that checks for trouble periodically, and sets or removes the tag. */
 export function announceTrouble(agent: Agent): FeaturePart {
   const { timers, lan } = agent;
   let timer: Timer | null = null;
@@ -75,7 +78,7 @@ export function announceTrouble(agent: Agent): FeaturePart {
     checkAfter(trouble === "" ? CHECK_MS : CONFIRM_MS, trouble);
   };
   return {
-    // A hub reads no such tag.
+    // A spoke does not gossip, and its hub reads no such tag.
     start: () => void (lan.gossip === null || checkAfter(CHECK_MS, "")),
     stop() {
       isStopped = true;

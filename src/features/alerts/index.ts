@@ -10,7 +10,7 @@ import type { Alerting } from "./server/alerting.ts";
 const loadServer = lazy(() => import("./server/alerting.ts"));
 const loadClient = lazy(() => Promise.all([import("./client-certificate.ts"), import("./client-trouble.ts")]));
 
-/** By agent. Only a server that has had receivers or a heartbeat has one. */
+/** Each agent's `Alerting`. Only a server that has had receivers or a heartbeat URL has one. */
 export const alertings: WeakMap<object, Promise<Alerting>> = new WeakMap();
 
 /** The feature. */

@@ -1,5 +1,7 @@
-// Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
-// from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
+// A service that has lost its last instance has no failing check, and the catalog forgets it at once. This remembers
+// such services, so that they can get an alert. Every server does so from the log, so a new leader knows them too. Once
+// an alert is open, the alert itself records the loss. A service that an operator has "retired" is gone on purpose, and
+// gets none.
 import { hadFailed } from "../../../causes/expired.ts";
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
 import { retiredBy } from "../../../state/before-format-4.ts";
@@ -30,12 +32,12 @@ interface Life {
   bornMs: number;
   goneMs: number;
   retiredMs: number;
-  /** The length of the last gap, and how long its checks have been critical since. */
+  /** How long it was gone before its last restart, and how long its checks have been critical since. */
   gapMs: number;
   failedMs: number;
   /** The number of restarts in a row in which it was gone or critical for most of the time. */
   loops: number;
-  /** It was old before it restarted. */
+  /** It had lived for at least `SHORT_LIFE_MS` before it restarted. */
   isOld: boolean;
   /** The state of its last instance. */
   end: "" | "failing" | "maintenance";
@@ -157,6 +159,7 @@ export class Absences {
     }
   }
 
+  /** True if a pattern in some receiver's `services` matches the service. */
   #isCovered(name: string): boolean {
     return this.#settings().receivers.some(({ services }) => nameMatcher(services)(name));
   }

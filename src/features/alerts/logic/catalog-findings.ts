@@ -35,9 +35,11 @@ const gistOf = (check: HealthCheck | null): string => (fails(check) ? `${check!.
 export class CatalogFindings {
   readonly #state: StateStore;
   readonly #builder = new CatalogBuilder();
-  /** What the builder has of each node. */
+  /** The rows that the builder was given for each node, so that they can be taken out again. */
   readonly #rows = new Map<string, CatalogRow[]>();
-  /** Names of services ignore case in the store, but not in the model. */
+  /**
+   * The one spelling of each service that the model gets. The store ignores the case of names, but the model does not.
+   */
   readonly #spellings = new Map<string, string>();
   readonly #changed = new Set<string>();
   #isRead = false;
@@ -83,7 +85,7 @@ export class CatalogFindings {
     const catalog = { nodes, services };
     const patterns = new Map(receivers.map((receiver) => [receiver, patternOf(receiver)]));
     const problems: HealthProblem[] = [];
-    /** The subjects without a problem of their own. */
+    /** The services without a problem of their own. `held` leaves an open alert as it is, and null lets it close. */
     const quiet = new Map<string, FindingOutcome[1]>();
     for (const service of services.values()) {
       problems.push(...problemsOfService(service, catalog, since).filter(({ status }) => status !== "maintenance"));
@@ -177,7 +179,10 @@ function mainOf(problems: readonly HealthProblem[]): HealthProblem {
   return routes.length === 0 ? main : joined(main, routes);
 }
 
-/** A failover that is not checked proves nothing, so each receiver keeps its severity as long as that may be true. */
+/**
+ * A route may fail over to a target whose health is not checked here. That is no proof of an improvement, so each
+ * receiver keeps the severity that it was told, up to that of `worst`: the finding if the failover fails too.
+ */
 function notImproved(finding: AlertFinding, worst: AlertFinding, alert: StoredAlert | undefined): AlertFinding {
   const wanted = new Map(finding.wanted);
   for (const { Receiver, Severity } of alert?.Told ?? []) {
@@ -207,7 +212,7 @@ function findingOf(problem: HealthProblem, patterns: ReadonlyMap<ReceiverConfig,
     const isOwn = (service: string): boolean => pattern?.(service) ?? true;
     if (outages.some(isOwn)) return "outage";
     if (pattern === null || services.some(isOwn)) return status === "warning" ? "warning" : "critical";
-    // It hears of another service only for what that does to the requests to its own.
+    // This receiver did not ask for the service. It is told only if requests to its own services are routed there.
     const own = routes.filter(({ Routed }) => Routed.some(isOwn));
     return own.length === 0 ? "" : own.some(({ State }) => State === "failing") ? "critical" : "warning";
   });

@@ -46,7 +46,7 @@ export type FindingOutcome = readonly [key: string, finding: AlertFinding | "hel
 export const rankOf = (severity: AlertSeverity | "" = ""): number =>
   ["", "warning", "critical", "outage"].indexOf(severity);
 
-/** The given severities, for the receivers that ask for so much. */
+/** Each receiver's severity from `severityFor`, leaving out the receivers whose `severity` setting is above it. */
 export function wantedBy(
   receivers: readonly ReceiverConfig[],
   severityFor: (receiver: ReceiverConfig) => AlertSeverity | "",

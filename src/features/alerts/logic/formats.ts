@@ -16,7 +16,7 @@ export const BATCH_MAX: Readonly<Record<AlertFormat, number>> = { webhook: 1, sl
 const LINES_MAX = 20;
 /** Discord refuses a longer post. The causes that do not fit are counted too. */
 const CHAT_CHARS_MAX = 2000;
-/** What the lines with counts need. */
+/** The characters reserved for the last lines of a chat message, such as "3 more alerts closed." */
 const COUNTS_CHARS = 150;
 const NAME_MAX = 256;
 

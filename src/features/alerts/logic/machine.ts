@@ -57,9 +57,10 @@ interface Subject {
   finding: FindingOutcome[1] | undefined;
   alert: StoredAlert | null;
   /**
-   * The starts, by "DIRECTION RECEIVER RANK". The rank is what the receiver knows, so a message resets a clock.
-   * "fails CAUSE 0" is the start that a cause would have had without its breaks. "rests CAUSE 0" is when a break
-   * makes up for it. Neither ever runs out, nor do the marks of `shared-causes.ts`.
+   * The start of each clock, by the name "DIRECTION RECEIVER RANK", such as "up ops 0". The direction is `up` if things
+   * got worse, and `down` if they got better. The rank is the severity that the receiver knows, so a message resets a
+   * clock. "fails CAUSE 0" is the start that a cause would have had without its breaks. "rests CAUSE 0" is when its
+   * present break will have cancelled its time. Neither ever runs out, nor do the marks of `shared-causes.ts`.
    */
   readonly clocks: Map<string, number>;
   added: readonly SharedCause[];
@@ -163,7 +164,7 @@ export class AlertMachine {
     return { clocks, set };
   }
 
-  /** A summary may be too short to name all the causes that were sent. */
+  /** Marks the causes of the latest write as sent. The stored summary cannot show that, as it may not name them all. */
   #markWritten(nowMs: number, effects: AlertEffect[]): void {
     for (const { finding } of this.#writing) {
       if (finding?.shared === undefined) continue;

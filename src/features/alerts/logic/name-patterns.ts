@@ -1,5 +1,6 @@
-// Matches the names of services against a receiver's `services`. A regular expression would try every way to divide a
-// name among the stars. Taking the first place of each part is enough, so this reads a name once for each pattern.
+// Matches the names of services against the patterns in a receiver's `services`, such as `web-*`. A regular expression
+// would try every way to divide a name among the stars. Taking the first occurrence of each text between them is
+// enough, so this reads a name once for each pattern.
 
 /** Tests whether any pattern matches a whole name, in any case. `*` stands for any text. */
 export function nameMatcher(patterns: readonly string[]): (name: string) => boolean {

@@ -39,7 +39,7 @@ export function recordOf(decisions: readonly Decision[], recording: Recording): 
   return { type: "alert.record", alerts, messages };
 }
 
-/** When the difference began, in epoch milliseconds. */
+/** When the problem began, or else the change that the decision reports, in epoch milliseconds. */
 export const beganMs = ({ finding, waitedMs }: Decision, wallMs: number): number =>
   Math.floor(finding?.problem?.sinceMs ?? wallMs - waitedMs);
 
@@ -83,7 +83,8 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
       message.Event === "lowered" &&
       receivers.find(({ name }) => name === Receiver)?.format !== "alertmanager"
     )
-      // Only Alertmanager must hear of it, because the severity is part of its alert's identity.
+      // A lower severity sends no message. Only Alertmanager must hear of it, because the severity is part of its
+      // alert's identity.
       told.set(Receiver, { ...told.get(Receiver)!, Severity: severity });
     else {
       told.set(Receiver, { Receiver, Severity: severity, Message: message.ID, Attempts: 0, Error: "" });
@@ -132,7 +133,10 @@ function outputOf(state: StateStore, { Kind, Name, Instances, problem }: AlertFi
   return plain(shownOutput(checks.find((check) => statusOfCheck(check) === problem?.status)?.Output ?? ""), 400);
 }
 
-/** A service's finding without a problem says where its requests go now. */
+/**
+ * The ending for a receiver that no longer wants a finding that still exists. A service's finding without a `problem`
+ * only says where its routes lead instead.
+ */
 const endingWith = ({ Kind, Name, Summary, problem }: AlertFinding, after: string): Ending =>
   Kind === "service" && problem === undefined
     ? ["gone", `No route leads to a missing instance of ${Name} here ${after}. ${Summary}`]

@@ -1,4 +1,5 @@
-// Finds the routes that lead nowhere, with the mesh's own check, and tells which writes can change them.
+// Finds the mesh routes that lead to no healthy instance, with the mesh's own check, and tells which writes can change
+// them.
 import { ALL_RIGHTS } from "../../../acl/rights.ts";
 import { loadPatternsFor } from "../../../filter/regex.ts";
 import type { Change } from "../../../state/change.ts";

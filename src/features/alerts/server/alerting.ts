@@ -1,4 +1,6 @@
-// The feature on a server that has receivers or a heartbeat. Other agents never load this.
+// The alerts feature on a server that has receivers or a heartbeat URL. Other agents never load this. It starts and
+// stops the leader's alerting, applies reloads, and watches the disk. The leader also calls the heartbeat URL each
+// minute (a "beat"), so that an outside monitor notices when alerts stop working.
 import type { Agent } from "../../../agent/agent.ts";
 import { RoundClock } from "../../../check/round-clock.ts";
 import type { AlertsConfig } from "../../../config/alerts.ts";
@@ -42,8 +44,12 @@ export class Alerting implements ServerPart {
   #lacksSpace = false;
   #diskAtMs = -Infinity;
   #isStarted = false;
+  /** This server has seen the group with three or more voters. */
   #hadThree = false;
-  /** How long this server has followed a leader that asks for no report, as one with receivers does each minute. */
+  /**
+   * How long this server has followed a leader without being asked for its report. A leader with receivers asks each
+   * minute, so a long time means that it has none.
+   */
   #unaskedMs = 0;
   #beatAtMs = -Infinity;
   /** The last beat was left out, because alerts were blocked. */
@@ -165,7 +171,7 @@ export class Alerting implements ServerPart {
     return { Receiver: name, Delivered: outcome === "delivered", Status: status, DurationMs, Error: error };
   }
 
-  /** Stops missing a service. @throws OperationalError */
+  /** Retires a service, so that having no instance raises no alert. @throws OperationalError */
   async retire(service: string): Promise<AlertRetirement> {
     const { server, platform } = this.#host.agent;
     if (this.#leading === null)
@@ -178,7 +184,7 @@ export class Alerting implements ServerPart {
     return { Service: service, Instances, Known: wasMissed || Instances > 0 };
   }
 
-  /** A sentence if this server cannot store more, or "". */
+  /** Says why this server cannot write to its log, or is "" if it can. */
   get #storageTrouble(): string {
     const { config, server, platform } = this.#host.agent;
     const failure = this.#leading?.dispatcher.failure;
@@ -193,7 +199,7 @@ export class Alerting implements ServerPart {
     if (timers.now < this.#diskAtMs) return;
     this.#diskAtMs = timers.now + DISK_MS;
     this.#lacksSpace = ((await platform.blobs.freeBytes?.().catch(() => null)) ?? Infinity) < FREE_BYTES_MIN;
-    // This entry changes nothing.
+    // This entry changes nothing. It only tests whether the log can be written again.
     if (server.leading && server.group.isDiskFull && !this.#lacksSpace)
       await server.write({ type: "level.set", level: server.state.formatVersion }, "alerts").catch(() => {});
   }

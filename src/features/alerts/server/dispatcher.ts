@@ -87,8 +87,8 @@ export class AlertDispatcher {
 
   #timing(): AlertTiming {
     const { afterMs, clearAfterMs, receivers } = this.#host.settings;
-    // A server that sleeps does its work at round times, so an alert often falls due together with a change. It must
-    // come second, as it does after a wake-up.
+    // A server that sleeps does its work at round times, so an alert often falls due at the same moment as a change.
+    // One more millisecond makes the alert come second, as it does after a wake-up.
     const untied = (ms: number): number => (this.#ledger.times && ms > 0 ? ms + 1 : ms);
     return {
       afterMs: untied(this.#ledger.afterMs ?? afterMs),
@@ -105,7 +105,7 @@ export class AlertDispatcher {
     const { agent, log } = this.#host;
     if (this.failure === "" && !this.#stopping.signal.aborted)
       log.error("failed to record alerts, will retry", { error });
-    // Only a write shows that the trouble is over, and there may be no need for another.
+    // The failure expires by itself, because only a later write could show that it is over, and there may be none.
     this.#failure = { reason: messageOf(error), untilMs: agent.timers.now + 3 * WRITE_RETRY_MS };
     throw error;
   }
@@ -114,7 +114,7 @@ export class AlertDispatcher {
     const { agent, settings, log } = this.#host;
     const { platform, timers } = agent;
     const wallMs = platform.wall();
-    // This wakes a server that is evicted before the write.
+    // This lasting timer does nothing but wake a Durable Object that is dropped from memory before the write.
     const guard = timers.after(WRITE_RETRY_MS, () => {}, true);
     let isOk = false;
     try {
