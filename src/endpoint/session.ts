@@ -1,5 +1,5 @@
 // Sessions: https://developer.hashicorp.com/consul/api-docs/session. A "strict" session has `StrictTTL`, which Consul
-// does not have: it expires on time, without Consul's slack of up to twice the TTL.
+// does not have: it expires just after one TTL, and then frees its locks without a delay.
 import { type Need, type Rights, toWrite } from "../acl/rights.ts";
 import type { CommandResult } from "../state/command.ts";
 import { strictLimitMs } from "../state/lock-delay-rules.ts";

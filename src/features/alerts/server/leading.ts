@@ -1,4 +1,6 @@
-// Alerts on the leader: it follows the catalog and the datacenter, and keeps the alerts in the replicated store.
+// Alerts on the leader: it follows the catalog and the datacenter, and keeps the alerts in the replicated store. A
+// "look" compares the catalog's problems with the alerts, and follows each write that may have changed them. The
+// datacenter's own trouble, such as a late backup, is polled instead.
 import { turnsOf } from "../../../host/long-work-turns.ts";
 import { StoredTimes } from "../../../host/stored-times.ts";
 import type { Timer } from "../../../host/timers.ts";
@@ -38,6 +40,7 @@ export class Leading {
   #isStale = false;
   #isLooking = false;
   #isStopped = false;
+  /** The machine follows as many nodes and services as it can (`SUBJECTS_MAX`). */
   #isFull = false;
   #lacksTolerance = false;
   #lookedWallMs = 0;
@@ -62,7 +65,7 @@ export class Leading {
       ({ clocks }) => ![...clocks.keys()].every(isMark),
     );
     if (hasClocks || (this.#looked?.get(this.#wishes) ?? null) === null) this.look();
-    // A server that sleeps may not poll again after the sync.
+    // Report refused updates of checks right after each sync, because a server that sleeps may not poll again.
     host.agent.local.afterSync.add(this.#reportRefusals);
     this.#timers.poll = timers.after(0, () => this.#poll());
   }
@@ -137,7 +140,7 @@ export class Leading {
     const { agent, log } = this.#host;
     const { timers } = agent;
     this.#isLooking = true;
-    // This wakes a server that is evicted in the meantime.
+    // This lasting timer does nothing but wake a Durable Object that is dropped from memory during the look.
     const guard = (this.#timers.look = timers.after(10 * LOOK_MS, () => {}, true));
     try {
       // A server that sleeps changes many checks at one moment, and the alerts must not describe half of that.
@@ -177,7 +180,8 @@ export class Leading {
     if (!isFrozen) yield* this.#findings.find(settings.receivers, take, this.#routing);
     this.#lookedWallMs = agent.platform.wall();
     for (const [key, absent] of isFrozen ? [] : this.#host.absences.find(agent.server.state, this.#lookedWallMs)) {
-      // Its routes say more. They also know if a failover spares the callers.
+      // A finding about the service's routes wins over its absence, because it also knows whether a failover spares the
+      // callers.
       if ((found.get(key) ?? null) === null) found.set(key, absent);
     }
     const ended = [...subjects.keys()].filter((key) => !found.has(key) && !key.startsWith("datacenter/"));
@@ -191,7 +195,10 @@ export class Leading {
     this.#isFull = isFull;
   }
 
-  /** `failure-tolerance` names a dead server, so its receivers hear of the node only if a service is lost with it. */
+  /**
+   * Avoids two messages about one dead server. The alert `failure-tolerance` names it already, so its receivers hear of
+   * the node only if a service is lost with it.
+   */
   #withoutEcho(finding: FindingOutcome[1]): FindingOutcome[1] {
     if (!this.#lacksTolerance || finding === null || finding === "held" || finding.Kind !== "node") return finding;
     const { agent, settings } = this.#host;

@@ -14,7 +14,10 @@ const CAUSES: readonly (readonly [kind: string, applies: (link: BrokenLink) => b
   ["link-follow", awaitsOperator],
 ];
 
-/** After an election or a sleep, a link that has not failed yet has not worked either. */
+/**
+ * True if the link is known to work. Not having failed is not enough: after an election or a sleep, it may not have
+ * tried yet.
+ */
 const isWell = ({ state, lastSuccessMs, lagMs }: LinkStatus): boolean =>
   state !== "failing" && (lastSuccessMs !== null || (lagMs ?? Infinity) < REST_MS);
 

@@ -11,14 +11,17 @@ import { WRITE_RETRY_MS } from "../logic/machine.ts";
 import type { AlertHost, AlertStore } from "./host.ts";
 import { type DeliveryResult, send, SEND_MS } from "./send.ts";
 
-/** A chat message waits until nothing more has come for this long, but for `STORM_MS_MAX` at most. */
+/**
+ * So that a burst of alerts makes one post, a chat message waits until nothing more has come for this long, but for
+ * `STORM_MS_MAX` at most.
+ */
 const STORM_MS = 5000;
 const STORM_MS_MAX = 30_000;
 const PAUSE_MS_MAX = 300_000;
 const DAY_MS = 86_400_000;
-/** A message gets this many attempts even if the clock jumps ahead by a day. */
+/** A message is given up after a day, but only after this many attempts, in case the clock has jumped ahead. */
 const ATTEMPTS_MIN = 24;
-/** Alertmanager resolves an alert that is not repeated. */
+/** How often open alerts are sent again to Alertmanager, which resolves an alert that is not repeated. */
 const REPEAT_MS = 60_000;
 
 /** The error of messages for a receiver that this server does not have. */
@@ -28,8 +31,9 @@ export const UNKNOWN_RECEIVER = "the leader's configuration has no such receiver
 type TimedAttempt = DeliveryResult & { atMs: number };
 
 /**
- * The start of the queue that may be given up. Leaders' clocks differ, so a recent message is kept even if a later one
- * seems old. One from more than a day ahead has no known age, and is given up with the next old one.
+ * The messages at the start of the queue that are a day old, and may be given up. Leaders' clocks differ, so a recent
+ * message is kept even if a later one seems old. One from more than a day ahead has no known age, and is given up with
+ * the next old one.
  */
 function expired(queue: readonly QueuedMessage[], wallMs: number): QueuedMessage[] {
   let count = 0;
@@ -120,7 +124,7 @@ export class AlertOutbox {
   async #run(): Promise<void> {
     const { timers } = this.#host.agent;
     this.#isBusy = true;
-    // This wakes a server that is evicted during the request.
+    // This lasting timer does nothing but wake a Durable Object that is dropped from memory during the request.
     this.#timer = timers.after(2 * SEND_MS, () => {}, true);
     const queue = this.#ledger.state().alertMessages(this.#name);
     try {
@@ -163,7 +167,7 @@ export class AlertOutbox {
       attempts,
       error,
     } as const;
-    // While the store takes no writes, sending again would only repeat the message.
+    // If the result cannot be recorded, retry only that write. Sending again would repeat the message.
     while (!this.#signal.aborted) {
       if (
         await this.#ledger.write(command).then(

@@ -35,6 +35,7 @@ interface ServerReport {
   readonly receivers: string;
   /** A server without an `alerts` block does not say. */
   readonly hasLeader?: boolean;
+  /** One of its checks fails, but the catalog refuses the update. */
   readonly hasRefusedFailure?: boolean;
 }
 
@@ -79,7 +80,10 @@ function namesWith({ lan }: Agent, trouble: string): string[] {
     .map(({ name }) => name);
 }
 
-/** Sentences about the leader and the client agents whose address is gone. A follower is then unhealthy. */
+/**
+ * Sentences about the leader and the client agents whose address is gone. A follower is left out, because it then
+ * counts as unhealthy.
+ */
 function addressTrouble(agent: Agent): OwnTrouble {
   const names = [...namesWith(agent, "address"), ...(hasLostAddress(agent) ? [agent.config.nodeName] : [])];
   if (names.length === 0) return NONE;

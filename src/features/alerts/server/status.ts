@@ -6,7 +6,7 @@ import { rankOf } from "../logic/finding.ts";
 import type { AlertHost } from "./host.ts";
 import { type AlertOutbox, UNKNOWN_RECEIVER } from "./outbox.ts";
 
-/** It has all alerts, each with the summary for a token that may not read the whole catalog. */
+/** The status with all alerts. `Headline` replaces the summary for a token that may not read the whole catalog. */
 export interface LeaderStatus extends Omit<AlertStatus, "Alerts" | "More"> {
   Alerts: (OpenAlert & { Headline: string })[];
 }

@@ -34,7 +34,11 @@ export class Unrecorded {
     void this.#load();
   }
 
-  /** @param storage a sentence about its disk, or "". */
+  /**
+   * Takes this server's present trouble.
+   * @param isAdrift true if it belongs to a group, but has no leader.
+   * @param storage a sentence about its disk, or "".
+   */
   report(isAdrift: boolean, storage: string): void {
     if (!this.#isReady) return;
     if (this.#isUnsaved) void this.#save();
@@ -103,7 +107,10 @@ export class Unrecorded {
     this.#others = others;
   }
 
-  /** Says only what this server knows. */
+  /**
+   * The text and severity for a server without a leader. It cannot tell an outage from being cut off, so the text says
+   * only what the other servers have answered.
+   */
   #adrift(): [string, AlertSeverity] {
     const { config, server } = this.#host.agent;
     const voters = server.raft.configuration.servers.filter(({ voter }) => voter);
