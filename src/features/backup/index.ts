@@ -49,7 +49,8 @@ async function ship(agent: Agent, config: BackupConfig): Promise<FeaturePart> {
 function show(agent: Agent, store: StateStore): FeaturePart {
   agent.readOnlyStore = store;
   return {
-    // A transaction may only read, so the server decides on it. A snapshot would reveal the secrets of tokens.
+    // Only reads pass. A transaction may be one, so it is left to the server. A snapshot would reveal the secrets of
+    // tokens.
     wrap: ({ method, path, handle }) =>
       (method === "GET" ? path !== "/v1/snapshot" : path === "/v1/txn") ? handle : () => textReply(403, READ_ONLY),
   };

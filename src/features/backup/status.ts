@@ -6,7 +6,7 @@ import type { BackupStatus } from "../../types/backup.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ContinuousBackup } from "./server/continuous-backup.ts";
 
-/** By agent. Only a server with a `backup` block has one. */
+/** Each agent's `ContinuousBackup`. Only a server with a `backup` block has one. */
 export const continuousBackups: WeakMap<object, ContinuousBackup> = new WeakMap();
 
 /** Returns the leader's view of the archive. */
@@ -27,7 +27,7 @@ export const backupStatus: AgentAction<null, BackupStatus> = {
   },
 };
 
-/** The route. */
+/** GET /v1/operator/backup. */
 export const backupRoutes: readonly RouteRow[] = [
   {
     method: "GET",

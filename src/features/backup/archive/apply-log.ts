@@ -1,4 +1,5 @@
-// Loads a snapshot from an archive and applies the log after it, checking the chain and the state hash at each piece.
+// Loads a snapshot from an archive and applies the log after it. The log is stored in numbered objects called pieces
+// (format.ts). Each must name the checksum of the one before it, and must replay to the state hash that it records.
 import { decode } from "../../../codec/value.ts";
 import type { Change } from "../../../state/change.ts";
 import { type Command, indexAfterJump } from "../../../state/command.ts";
@@ -127,7 +128,9 @@ export class Playback {
     this.#digest = run.object.digest;
   }
 
-  /** Plays the current run until `pieces` of its pieces are done. Returns true if it stopped at the moment instead. */
+  /**
+   * Plays the current run until `pieces` of its pieces are done. Returns true if it stopped at the moment `at` instead.
+   */
   async play(pieces: number, { at, observe }: PlayOptions = {}): Promise<boolean> {
     const { store } = this;
     const { index: untilIndex, atMs: untilMs } = { index: Infinity, atMs: Infinity, ...at };

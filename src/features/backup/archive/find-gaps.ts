@@ -7,7 +7,7 @@ import { ArchiveDamaged } from "./format.ts";
 /** Gives the name of each object in a series, from 0 on. */
 export type ObjectSeries = (at: number) => string;
 
-/** How far past the end to look on a storage that cannot list. */
+/** A hole can look like the end. On a storage that cannot list, names at these distances past the end are tried too. */
 const FAR = [1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 24, 32, 48, 64, 128, 256, 512, 1024];
 
 /** The places in a series that the storage lists, or null if it cannot list. */

@@ -35,7 +35,10 @@ export interface RunRecord {
   readonly start: LogPosition;
   /** The place from which the log continues. Null after a gap or a restore. */
   readonly parent: RunOffset | null;
-  /** It tells for which times the end of the run before is still the right state. Version 0.2.0 did not write it. */
+  /**
+   * After a gap, it tells for which times the end of the previous run is still the right state. Version 0.2.0 did not
+   * write it.
+   */
   readonly quiet?: Quiet;
 }
 
@@ -48,7 +51,7 @@ export interface Quiet {
 /** The earliest time to which a clock went back, and the latest from which it did. Null if it never went back. */
 export type SetBack = readonly [toMs: number, fromMs: number] | null;
 
-/** How far a timeline could be restored at some time. It gives away a log that has lost its end. */
+/** A recent end of a timeline's log. If fewer pieces are found than it names, the log has lost its end. */
 export interface Head extends Pick<RunOffset, "run" | "pieces"> {
   /** The id of the run. */
   readonly id: string;
@@ -71,7 +74,7 @@ export interface Manifest {
   readonly bytes: number;
 }
 
-/** The result of proving a run's snapshot. */
+/** The result of proving a run's snapshot, that is, of a test restore that compares the state hash. */
 export interface Proof {
   readonly atMs: number;
   /** True if the log was replayed from the previous snapshot to this one. */

@@ -6,7 +6,7 @@ import type { PieceHeader } from "./format.ts";
 
 const BYTES_MAX = 8 * 1024 * 1024;
 
-/** Pieces are never replaced, and a new survey reads them again. */
+/** The cache. It cannot go stale, because pieces are never replaced, and each survey has a new one. */
 export class LastPieces {
   /** How many pieces each run was last found to have, by its number. The next search starts there. */
   readonly counts: Map<number, number> = new Map();

@@ -46,7 +46,7 @@ export interface RunEnd {
   readonly position: LogPosition;
   /** The stored size of the run's pieces. */
   readonly bytes: number;
-  /** Absent if version 0.2.0 wrote some of them. */
+  /** Between which times the leader's clock went back in the run. Absent if version 0.2.0 wrote some of its pieces. */
   readonly setBack?: SetBack;
 }
 
@@ -66,7 +66,7 @@ export interface ArchiveSurvey {
   readonly records: readonly RunRecord[];
   readonly expired: Expired;
   readonly problems: readonly ArchiveProblem[];
-  /** By timeline. Version 0.2.0 wrote none. */
+  /** The recorded end of each timeline's log. Version 0.2.0 wrote none. */
   readonly heads: ReadonlyMap<string, Head>;
   /** False if the storage cannot list. */
   readonly isListed: boolean;

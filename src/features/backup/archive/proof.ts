@@ -85,7 +85,7 @@ export async function verify(
       await playback.enter(run);
     });
     if (manifest !== null) {
-      // Frees the old store first.
+      // Frees the replayed store first, so that two are not in memory at once.
       playback = null;
       const inSnapshot = await attempt(async () => (playback = await Playback.load(archive, run)));
       proofs.set(run, { atMs, coversLog, damage: inSnapshot || inLog });

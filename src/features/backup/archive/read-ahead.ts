@@ -2,9 +2,12 @@
 // them it downloads at once.
 import type { Ahead } from "../../../types/object-storage.ts";
 
-/** A day has up to 8,640 small pieces, so the time for a round trip would otherwise dominate. */
+/**
+ * How many pieces of log are requested ahead. A day has up to 8,640 small ones, so round trips would otherwise
+ * dominate.
+ */
 export const PIECES_AHEAD = 16;
-/** The parts of a snapshot are all large. */
+/** The same for the parts of a snapshot. It is lower, because they are all large. */
 export const PARTS_AHEAD = 4;
 
 /** The objects of a series from one place up to, but without, another. */

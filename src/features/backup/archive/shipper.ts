@@ -1,5 +1,6 @@
-// The machine that decides what a leader writes to the archive next. It queues applied entries and gives its host one
-// job at a time. Nothing waits for it: if the queue fills up, it drops entries and starts again from a snapshot.
+// The machine that decides what a leader writes to the archive next: a "piece" of log, or a "part" of a snapshot. It
+// queues applied entries and gives its host one job at a time. Writes to the store never wait for it: if the queue
+// fills up, it drops entries and starts again from a snapshot.
 import { unreachable } from "../../../util/assert.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import type { LogPosition } from "./format.ts";
@@ -47,7 +48,7 @@ export type ShipperInput =
   /** Writes the waiting entries now. */
   | { type: "flush" }
   | { type: "done"; continuation?: Continuation | null; isComplete?: boolean }
-  /** If the run is lost, it cannot go on. */
+  /** The job failed. `isLost` means that the run is damaged and cannot go on, so a new one starts from a snapshot. */
   | { type: "failed"; isLost: boolean };
 
 /** The machine's settings. */
@@ -82,6 +83,7 @@ interface Batch {
 interface Capture {
   /** How many batches precede it and still go into the old run. */
   batchesBefore: number;
+  /** True once the new run for this snapshot has begun. */
   hasRun: boolean;
   /** When the first write was applied that only this snapshot has. Infinity if the log has no gap. */
   readonly gapSinceMs: number;

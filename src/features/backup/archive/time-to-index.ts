@@ -22,7 +22,7 @@ interface Course {
   setBack: SetBack;
 }
 
-/** What a reader could find out about it. */
+/** A course, as far as a reader could find it out. `isWhole` is false if some of the log was not covered. */
 interface Found extends Course {
   readonly isWhole: boolean;
 }
@@ -44,7 +44,10 @@ export function courseAfter({ lastMs, setBack }: Course, times: readonly number[
   return course;
 }
 
-/** @throws ArchiveDamaged if the clock went back past this time, and the log around it cannot be replayed. */
+/**
+ * Finds where in a timeline's log (`path`, from chain-runs.ts) a time lies.
+ * @throws ArchiveDamaged if the clock went back past this time, and the log around it cannot be replayed.
+ */
 export async function placeOf(archive: Archive, path: readonly Stretch[], atMs: number): Promise<SearchStart> {
   const usual = path.findLastIndex(({ run }) => run.record.start.atMs <= atMs);
   const courses: Found[] = [];

@@ -128,7 +128,7 @@ export async function meetOthers(
 /** The newest run of another timeline that this timeline's leader has seen, or 0. */
 async function seenBy(archive: Archive, timeline: string): Promise<number> {
   const seen = await archive.read<number>(seenName(timeline)).catch(asDamage);
-  // It exists only if the leader has seen one.
+  // The `seen` object exists only if the leader has seen such a run, so a damaged one counts as having seen all.
   return seen instanceof ArchiveDamaged ? Infinity : (seen?.header ?? 0);
 }
 

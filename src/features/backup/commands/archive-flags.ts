@@ -28,7 +28,9 @@ export const archiveFlags: readonly FlagSpec[] = [
 export interface OpenArchive {
   readonly archive: Archive;
   readonly timeline: string;
-  /** What the agent says about its backups, and the same for a replay. */
+  /**
+   * What the agent says about its backups. `claim` is the part of it against which a replay checks the archive's end.
+   */
   readonly status: BackupStatus | null;
   readonly claim: BackupClaim | undefined;
   /** Why there is no status. */

@@ -25,7 +25,10 @@ export async function askedDatacenter(call: Invocation, options: RequestOptions 
   return { name: isLinked ? named : own, own, client: isLinked ? await call.clientIn(named) : local };
 }
 
-/** A server that has just started may not list its primary, or the source of its keys, yet. */
+/**
+ * True if the agent's datacenter replicates from the named one. A server that has just started may not list its
+ * primary, or the source of its keys, among the known datacenters yet.
+ */
 async function copiesFrom({ operator }: CommandClient, name: string, options: RequestOptions): Promise<boolean> {
   try {
     const { PrimaryDatacenter, Links } = await operator.replication(options);

@@ -11,7 +11,7 @@ import { selectRuns } from "../archive/timelines.ts";
 import { openArchive, whileReading } from "./archive-flags.ts";
 import { checkEnds } from "./proof-report.ts";
 
-/** A snapshot, and the runs that build on it. */
+/** A snapshot, and the runs that build on it: one line of the list. */
 interface Period {
   readonly first: ArchiveRun;
   end: LogPosition;

@@ -58,7 +58,10 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   return 0;
 }
 
-/** A linked datacenter may be unknown after a restart or a rebuild. So a script must name its target. */
+/**
+ * Refuses a restore that may hit the wrong datacenter. After a restart or a rebuild, the agent may not know a linked
+ * datacenter, whose backup would then replace the agent's own. So a script must name its target with `-into`.
+ */
 function confirmTarget({ flags }: Invocation, target: string, own: string, isCopy: boolean): void {
   const into = flags.string("into").toLowerCase();
   if (into !== "" && into !== target)

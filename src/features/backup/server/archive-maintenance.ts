@@ -1,5 +1,6 @@
-// The leader's care for its archive, after each snapshot and once an hour: it has new snapshots proven, replaces a
-// damaged one, deletes what has expired and looks for other datacenters that write there.
+// The leader's care for its archive, after each snapshot and once an hour: it has new snapshots proven (restored as a
+// test, see prover.ts), replaces a damaged one, deletes what has expired and looks for other datacenters that write
+// there.
 import type { Timer } from "../../../host/timers.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { messageOf } from "../../../util/error-reason.ts";
@@ -35,7 +36,7 @@ export class ArchiveMaintenance {
   #failures = 0;
   #replacedMs = -Infinity;
   #lookedMs = -Infinity;
-  /** The other timelines that the log has named. */
+  /** The other timelines that this leader has already warned of. */
   readonly #others = new Set<string>();
   #firstMetMs: number | null = null;
 

@@ -58,7 +58,7 @@ export function serveAgreement({ server, config }: BackupHost, dispatcher: PeerD
 interface Known {
   flaw: string;
   differs: boolean;
-  /** How often in a row it was found. One failed request, or a reload in progress, is no reason for alarm. */
+  /** How often in a row a flaw was found. One failed request, or a reload in progress, is no reason for alarm. */
   times: number;
   isAsked: boolean;
 }

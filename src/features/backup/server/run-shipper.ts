@@ -55,7 +55,7 @@ interface Captured {
 }
 
 const SAVED_BLOB = "backup-cursor";
-/** After this many leaders, a snapshot is cheaper than checking the chain again. */
+/** Each new leader checks all runs back to the last snapshot. After this many, a new snapshot is cheaper than that. */
 const CHAIN_RUNS_MAX = 20;
 const NOTHING = new Uint8Array(0);
 
@@ -84,7 +84,7 @@ export class Shipping {
   #alarm: Timer | null = null;
   /** The log index of the last command or restore. */
   #lastWrite: number;
-  /** The time before the first restore since the last capture. */
+  /** The span without writes that ended with the first restore since the last capture. Null if there was no restore. */
   #beforeRestore: Quiet | null = null;
   /** The highest run number that is known to be taken. */
   #newestRun = 0;
@@ -116,7 +116,8 @@ export class Shipping {
       perform: (effect) => (effect.type === "capture" ? this.#capture() : void this.#run(effect)),
       failed: (error) => host.log("error", "backups have stopped: this is a bug", { error }),
     });
-    // This sets no alarm yet. Otherwise each wake-up would cause the next.
+    // Bypasses `#dispatch`, so that no alarm is set yet. Otherwise each wake-up of a Durable Object would cause the
+    // next.
     this.#driver.dispatch({ type: "timeout" });
   }
 
@@ -373,7 +374,10 @@ export class Shipping {
     });
   }
 
-  /** Reads as many released entries as may wait. If the archive lacks others too, a snapshot takes their place. */
+  /**
+   * Reads from disk the newest entries whose data Raft has dropped from memory, up to `bytesMax`. If the archive lacks
+   * older ones too, a snapshot takes their place.
+   */
   async #readBack(bytesMax: number): Promise<void> {
     const { entries } = this.#before;
     let bytes = 0;
