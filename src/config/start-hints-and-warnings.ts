@@ -11,7 +11,7 @@ const FIRST_SERVER = "-server -bootstrap-expect=1 -bind 127.0.0.1";
 
 /**
  * Returns hints for these start-up errors, or none if the errors are clear enough.
- * @param joinsBy how the hint names the agent's means of joining, if it was given one, such as an invitation.
+ * @param joinsBy the name of the variable that tells the agent how to join, if one is set.
  */
 export function refusalAdvice(
   { codes = new Set() }: ConfigRefusal,

@@ -50,6 +50,9 @@ export interface FederationStatus {
 export interface FederationView {
   readonly primary: Primary;
   readonly status: FederationStatus;
-  /** Returns the status for a client. It also wakes the links that have paused, whose status may be out of date. */
+  /**
+   * Returns the status for a client. A link of which one end sleeps when idle is polled only every few minutes, so its
+   * status may be out of date. This also makes such links poll early.
+   */
   wanted(): FederationStatus;
 }

@@ -1,5 +1,6 @@
 // A client agent's own certificate under auto_encrypt or auto_config. The agent watches the roots, and renews the
-// certificate before it expires and after a rotation. If the servers no longer accept it, the agent enrols again.
+// certificate before it expires and after a rotation. A renewal is an ordinary request. If the servers no longer accept
+// the certificate, the agent enrols again: it uses the call for agents that have none (enrolment-call.ts).
 import type { Agent } from "../../agent/agent.ts";
 import { serversOf } from "../../agent/pool/known-servers.ts";
 import { decode, encode } from "../../codec/value.ts";
@@ -103,7 +104,10 @@ export class ClientCertificate {
     });
   }
 
-  /** Returns the index of the roots. An enrolment does not prove that ordinary calls work, so a read follows it. */
+  /**
+   * One round: enrols if necessary, waits for the roots to change, and renews if that is due. Returns the index of the
+   * roots. An enrolment does not prove that ordinary calls work, so a read follows it.
+   */
   async #step(since: number, failures: number): Promise<number> {
     const { platform, route, tokens } = this.#agent;
     // After repeated failures, alternate between renewing and enrolling. Enrolling alone is not enough, because the

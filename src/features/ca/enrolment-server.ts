@@ -1,4 +1,5 @@
 // The servers' side of auto_encrypt and auto_config: takes the calls of client agents that have no certificate yet.
+// Under auto_config such a call is an "introduction": the agent's intro token (a JWT) and its signing request.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/auto-config
 import { tokenHash } from "../../acl/hash.ts";
 import type { Agent } from "../../agent/agent.ts";

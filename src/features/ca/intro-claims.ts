@@ -33,7 +33,7 @@ function asRule(assertion: string, node: string): Binding {
 
 /** @throws OperationalError if the settings are invalid. */
 export async function checkSettings(authorization: Authorization): Promise<void> {
-  // Assertions may have patterns. This runs at the start, so it serves the enrolments too.
+  // Assertions may have regular expressions. This runs at the start, so their engine is loaded for enrolments too.
   await loadPatterns();
   const method = methodOf(authorization.method);
   let setting = "auto_config.authorization.static";

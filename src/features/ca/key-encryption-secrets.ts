@@ -10,7 +10,10 @@ import { decodeBase64 } from "../../util/base64.ts";
 import { concat, text, utf8 } from "../../util/bytes.ts";
 import { type KeyExchange, loadPki } from "./pki/index.ts";
 
-/** These paths are under /raft/, which TLS restricts to servers. */
+/**
+ * The calls between servers: to fetch a secret, to get a public key for the key agreement that protects it, and to tell
+ * a server to fetch a new secret. These paths are under /raft/, which TLS restricts to servers.
+ */
 export const SECRET_PATH = "/raft/1/ca-secret";
 const EXCHANGE_PATH = "/raft/1/ca-exchange";
 const OFFER_PATH = "/raft/1/ca-offer";

@@ -1,4 +1,4 @@
-// Where the feature's actions find its parts, by agent.
+// The CA's objects on each agent. Its actions get only the agent, so they look them up here.
 import type { QueryOptions } from "../../rpc/answer.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { LeafCertificate } from "../../types/ca.ts";

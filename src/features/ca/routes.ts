@@ -76,6 +76,7 @@ async function cachedRoots(c: Context): Promise<Reply> {
   // The roots are public, so read them without a token. Clients then cannot grow the cache by varying their tokens.
   const origin = { token: "", datacenter: c.datacenter };
   const answer = await readRoots(c.agent, origin, { ...c.queryOptions(), ...(useCache && { cache: ANY_AGE }) });
+  // An answer that has been encoded before has already served another request.
   const wasAsked = answer.shared.encodings.size > 0;
   const plain = await c.readFrom(() => answer, asIs(c.pretty));
   c.kept = null;

@@ -1,5 +1,6 @@
 // The certificate authority on a server. The leader creates it on first need, signs with it, and rotates and prunes its
-// roots. Followers only make sure that they could take over. See docs/operating/certificates.md.
+// roots. Followers only fetch the secret that decrypts its key, so that they could take over. See
+// docs/operating/certificates.md.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Agent } from "../../agent/agent.ts";
 import { caSettings, type CaSettings, withGeneratedRoot } from "../../config/ca-settings.ts";
@@ -91,7 +92,7 @@ export class ServerCa {
 
   /** The trust domain that a new CA gets, or "" if this server cannot tell yet. */
   get firstTrustDomain(): string {
-    // Until there is a CA, every read of a discovery chain asks for it twice.
+    // The result is cached, because until there is a CA, every read of a discovery chain asks for it twice.
     const cluster = this.#agent.serverRole.forming.cluster.value;
     if (this.#firstDomain?.cluster !== cluster) {
       const id = this.#firstSettings.clusterId || this.#derivedId;

@@ -73,7 +73,7 @@ export async function onlyCopyOf(means: Means, id: string, outer: AbortSignal): 
       const local = await at.agent.serviceHealth(id, { signal });
       return local === null ? [] : [{ ...local, at }];
     });
-    // All servers answer for a URL that they check.
+    // Copies are counted by node, because for a URL that the servers check, every server reports the same one.
     const byNode = new Map(found.flat().map((copy, index) => [copy.Checks?.[0]?.Node ?? index, copy]));
     const alive = [...byNode.values()].filter((copy) => !isAbandoned(copy));
     if (alive.length <= 1) return alive[0] ?? byNode.values().next().value;
@@ -84,7 +84,8 @@ export async function onlyCopyOf(means: Means, id: string, outer: AbortSignal): 
 }
 
 /**
- * True for a copy that gets no heartbeats from `run`. An agent that restarts brings back a copy that has moved away.
+ * True for a registration by `run` that gets no heartbeats. An agent that restarts brings back its registration of an
+ * instance that has moved to another agent.
  */
 function isAbandoned(copy: LocalCopy): boolean {
   const { Notes, Output = "" } = ownCheckOf(copy) ?? {};

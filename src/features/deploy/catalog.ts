@@ -12,7 +12,7 @@ import type { AgentServiceHealth, HealthCheck, ServiceEntry } from "../../client
 /** The pause between two looks. It also keeps a service that changes all the time from causing a storm of reads. */
 export const PAUSE_MS = 100;
 
-/** The agents and a clock. */
+/** What the commands of this folder work with: clients for the agents in `-http-addr`, and a clock. */
 export interface Means {
   /** With several agents, it fails over. */
   readonly client: CommandClient;

@@ -12,6 +12,7 @@ import { graceOf } from "./grace.ts";
 import { clearIntents, type DrainRequest, takeOut } from "./take-out.ts";
 import { TIMEOUT_MS, waitAndReport, warnOfReasons } from "./wait.ts";
 
+/** The exit code if the instance is the last healthy one. */
 const IS_LAST = 2;
 
 /** The command. */

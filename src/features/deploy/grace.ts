@@ -7,7 +7,7 @@ import { durationMs } from "../../util/duration.ts";
 import { askAll, healthHeaders } from "./agents.ts";
 import { limited, type Means } from "./catalog.ts";
 
-/** For followers that lag, the refresh of a cache, and requests on their way. */
+/** Added to the wait, for followers that lag, the refresh of a cache, and requests on their way. */
 export const MARGIN_MS = 1000;
 const ASK_MS = 2000;
 

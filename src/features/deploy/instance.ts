@@ -28,12 +28,15 @@ import {
 import { durationText } from "./flags.ts";
 import { withPresentToken } from "./present-token.ts";
 
+/** The least time for which an instance may be critical before its agent removes it. */
 const FORGET_MIN_MS = 60_000;
 /** How long an instance in maintenance waits for its successor. */
 const KEPT_MS = 86_400_000;
+/** With several agents, how often to look for copies that predecessors have left. */
 const TIDY_MS = 15_000;
 const STOPPED = "The program was stopped during maintenance. Its successor will stay in maintenance";
 
+/** True for a copy whose program has crashed, or was stopped in maintenance. `run` then renames its check. */
 const hasEnded = (copy: AgentServiceHealth): boolean => ownCheckOf(copy)?.Name === ENDED_CHECK;
 
 /**

@@ -20,7 +20,10 @@ const SHARED_PORT_MS = 5000;
 const LATE_TRIAL_MS = 60_000;
 /** A check that fails for this long after the start is worth a line. */
 const QUIET_START_MS = 10_000;
-/** Agents hold back a new output while the status stays, so this one must remain true. */
+/**
+ * The first output of the check. An agent delays syncing a new output while the status stays the same, so this text
+ * must remain true meanwhile.
+ */
 const NOT_YET = 'The program has not passed its check yet. The log of "proconsul run" says why';
 const RUNS: ProgramOutcome = { status: "passing", output: "The program runs" };
 
@@ -45,11 +48,12 @@ export class Presence {
   /** Aborts when the status changes, to send a heartbeat at once. */
   #news = new AbortController();
   #isPortShared = false;
+  /** The test for a load balancer in front of the agents has been made. */
   #areAgentsTried = false;
   #hasLeft = false;
   /** What was last said about the instance. */
   #told = "";
-  /** The last report that the agent has not held back, and its time. */
+  /** The last report whose output the agent synced to the catalog at once, and its time. */
   #stated: { isAdvice: boolean; atMs: number };
 
   constructor(means: Means, options: PresenceOptions) {
@@ -80,7 +84,7 @@ export class Presence {
       return say(
         `another program already answers the check, so this one must first run for ${durationText(SHARED_PORT_MS)}`,
       );
-    // An outage delays the program only once.
+    // No agent has answered, so start the program without waiting a second time. The heartbeats register it later.
     if (!isHeard) return;
     await this.#report(START_MS, signal).catch((error: ClientError) => {
       if (!signal.aborted && !mayPass(error) && error.status !== 409) throw error;

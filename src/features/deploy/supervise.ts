@@ -40,6 +40,8 @@ interface Outcome {
 export async function supervise(means: Means, run: Supervised): Promise<Omit<Outcome, "cause">> {
   const { io } = means;
   const { presence, say } = run;
+  // They abort at the first stop signal, at a second one during the drain, when the first process exits, and when all
+  // of the program's processes have ended.
   const stop = new AbortController();
   const hurry = new AbortController();
   const exited = new AbortController();
@@ -149,7 +151,7 @@ async function drain({ io }: Means, run: Supervised, cut: AbortSignal): Promise<
     const grace = await asked;
     if (signal.aborted) return;
     if (isGone) say(`${presence.id} has left discovery. Waiting ${durationText(grace.ms)}, ${grace.reason}`);
-    // Callers that cannot be told are served until the deadline ends this wait.
+    // If the instance could not be taken out of discovery, callers are served until the deadline ends this wait.
     await io.sleep(isGone ? Math.max(0, goneAt + grace.ms - io.now()) : 2 * deadlineMs, signal);
   }).catch(() => {
     if (!cut.aborted)

@@ -47,7 +47,8 @@ export async function takeOut(
   for (;;) {
     const outcome = await round(means, drain, isLive, signal);
     if (outcome !== "contested") return outcome;
-    // The intent is withdrawn meanwhile, so that the next one is as young as others expect.
+    // Earlier intents are in the way, so wait for them to go. This drain's own intent is withdrawn meanwhile, because
+    // others disregard an intent that they have seen for `STALE_MS`.
     await limited(io, STALE_MS + ROUND_MS, signal, (inner) =>
       untilCatalog(means, drain.service, inner, ({ value }) =>
         value.flatMap(intentsOf).every((intent) => !seenAt.has(intent.CheckID) || !isLive(intent)),

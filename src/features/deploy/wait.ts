@@ -25,6 +25,7 @@ import { durationFlag, durationText, endDrainCommand, msOf, requireOwnDatacenter
 
 /** The default of -timeout. */
 export const TIMEOUT_MS = 60_000;
+/** The exit code if the wait fails. */
 const NOT_READY = 2;
 const PAUSE_MAX_MS = 1000;
 const SHOWN_MAX = 10;
@@ -182,7 +183,7 @@ async function watchStable(
   return { seen: { healthy, reasons: lost }, failure: `After ${after} in discovery, ${what} did not stay healthy:` };
 }
 
-/** It changes when another process or registration takes the instance's place. */
+/** Identifies an instance. It changes when another process or registration takes the instance's place. */
 function identityOf(entry: ServiceEntry): string {
   const { Service } = entry;
   const notes = ownCheckOf(entry)?.Notes;
@@ -218,7 +219,8 @@ async function lookUntil(
       signal.throwIfAborted();
       seen = typeof answer === "string" ? { healthy: [], reasons: [answer] } : answer;
       if (answer === seen && isOver(seen, askedAt)) return true;
-      // It looks at the agent too, which has no blocking query for that. A long wait adds little load.
+      // This polls, because it also asks the agent, which has no blocking query for that. The pause grows, so a long
+      // wait adds little load.
       await io.sleep(Math.min(PAUSE_MAX_MS, PAUSE_MS + (io.now() - startMs) / 10), signal);
       signal.throwIfAborted();
     }
@@ -253,7 +255,10 @@ async function look(call: Invocation, means: Means, wanted: Sought, signal: Abor
   return { named, healthy: [...healthy.values()], reasons };
 }
 
-/** Where the catalog has an instance of the agent, or else what the agent, which knows first, has against it. */
+/**
+ * Asks the agent about its instance. Returns the service and node under which to find it in the catalog, or else why it
+ * is not healthy, which the agent knows before the catalog does.
+ */
 async function atAgent(
   means: Means,
   id: string,

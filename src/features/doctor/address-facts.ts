@@ -30,7 +30,7 @@ async function lostAddress(agent: Agent): Promise<LostAddress | null> {
     const Present = (agent.platform.host?.addresses?.() ?? []).filter(isUsable).slice(0, PRESENT_MAX);
     return { Address, Given, Had, Present };
   };
-  // Nothing listens without it, whatever is advertised.
+  // Without the bind address nothing listens, whatever is advertised.
   if (agent.lan.gossip !== null && hasAddress(agent, bindAddress) === false)
     return lost(bindAddress, !JSON.stringify(settings.get("bind_addr") ?? "").includes("{{"), true);
   if (hasAddress(agent, advertiseAddress) !== false) return null;
@@ -64,7 +64,10 @@ function askToBeCalled({ lan, encryption, config, datacenter }: Agent): Promise<
   );
 }
 
-/** Raft's configuration and a client agent's certificate both keep the old address until a leader is found. */
+/**
+ * True if the agent's address differs from the one in Raft's configuration, or for a client agent in its certificate.
+ * Both keep the old address until a leader is found.
+ */
 async function hasMoved(agent: Agent): Promise<boolean> {
   const { config, role, platform, lan } = agent;
   if (lan.gossip === null) return false;
