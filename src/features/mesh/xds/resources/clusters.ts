@@ -13,9 +13,12 @@ import { envoyDuration, type Flavour, SAME_STREAM, type Warn } from "./envoy-val
 import { warnInto } from "./routes.ts";
 import type { EnvoyJson, RuleProblem } from "./source.ts";
 
-/** The defaults and the limit of Envoy and gRPC. */
+/** Entries in a hash ring, in Envoy and gRPC: the default minimum, and the default maximum, which is also the limit. */
 const RING_SIZE = { least: 1024, most: 8_388_608 };
-/** gRPC has its own limit. Envoy has none, and draws that many instances for every request. */
+/**
+ * The highest `ChoiceCount` of the policy `least_request`. gRPC has its own limit. Envoy has none, and draws that many
+ * instances for every request.
+ */
 const CHOICES_MAX = { grpc: 10, envoy: 100 };
 
 /** The resolvers of a chain, with their keys. Each needs a cluster. */

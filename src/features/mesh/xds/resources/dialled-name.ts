@@ -1,4 +1,6 @@
-// The service that a gRPC program means by its target. People keep the port and the DNS name that they used before.
+// Finds the service that a gRPC program means by its target, the address that it dials. People keep the port and the
+// DNS name that they used before, so `xds:///api.service.consul:8080` may mean the service `api`.
+//
 // https://github.com/grpc/proposal/blob/master/A47-xds-federation.md
 import type { Mesh } from "./source.ts";
 

@@ -9,11 +9,14 @@ import { quote } from "../../../../util/quote.ts";
 import type { Built, EnvoyJson, Mesh, RuleProblem, XdsSource } from "./source.ts";
 import { mapped, shared } from "./steps.ts";
 
-/** The limit of a registration. The catalog's own API has none, and a sum of weights must fit 32 bits. */
+/**
+ * The highest weight of an instance, as in a registration with an agent. The catalog's own API has no limit, and a sum
+ * of weights must fit 32 bits.
+ */
 const WEIGHT_MAX = 65_535;
 /** In percent. Envoy then keeps all traffic in a priority while one in a thousand of its instances works. */
 const OVERPROVISIONING = 100_000;
-/** Starting a reading takes about as long as handling this many rows. */
+/** Starting to read a target's instances takes about as long as handling this many rows. */
 const READING_ROWS = 16;
 const PROBLEMS_MAX = 100;
 
@@ -30,7 +33,7 @@ export interface InstanceGroup {
   readonly id: string;
   readonly instances: readonly InstanceHealth[];
   readonly onlyPassing?: boolean;
-  /** This datacenter, if they are in another. */
+  /** The name of the agent's own datacenter. It is set only if the instances are in another. */
   readonly seenFrom?: string;
 }
 

@@ -14,7 +14,9 @@ const PROGRAM_SIZE_MAX = 250_000;
 
 /** Checking a pattern compiles it, and so does every client. So their sizes share a limit. */
 const ALL_SIZES_MAX = 100_000;
-/** What any pattern costs besides its size, and the most that one can cost. A larger one is never compiled. */
+/**
+ * What a pattern counts towards `ALL_SIZES_MAX`: `least` plus its size, up to `most`. A larger one is never compiled.
+ */
 const COST = { least: 100, most: 10_000 };
 
 /** Compiling this much of a pattern takes about as long as handling a row. */

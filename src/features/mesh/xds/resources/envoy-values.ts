@@ -1,5 +1,5 @@
-// Values in the forms that Envoy and gRPC accept. Entries may hold others, and one of them would make a client reject
-// the whole resource.
+// Durations, header names and regular expressions in the forms that Envoy and gRPC accept. Config entries may hold
+// other forms, and one such value would make a client reject the whole resource.
 import { checkPatterns } from "../../../../filter/regex.ts";
 import { RE2JS } from "../../../../filter/re2.ts";
 import { nsPerMs, parseDuration } from "../../../../util/duration.ts";

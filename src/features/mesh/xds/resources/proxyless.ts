@@ -15,8 +15,8 @@ import { mapped, shared } from "./steps.ts";
 
 const EXTENSIONS = "type.googleapis.com/envoy.extensions.filters";
 /**
- * Has the service that the client dialled, a resolver of its chain, and the datacenter if the client named one. Without
- * a resolver, it has no instances.
+ * A cluster's name, `proconsul/SERVICE/RESOLVER[/DATACENTER]`: the service that the client dialled, a resolver of its
+ * chain, and the datacenter if the client named one. A cluster with an empty resolver has no instances.
  */
 const CLUSTER_NAME = /^proconsul\/([^/]*)\/([^/]*)(?:\/([^/]+))?$/;
 /** With xDS, gRPC would otherwise refuse the 1,025th concurrent call. */
@@ -118,7 +118,7 @@ interface Plan {
 
 const planOf = (chain: DiscoveryChain, node: ResolverNode): Plan => ({
   targets: targetsOf(chain, node),
-  // A ring multiplies the weights of a locality and of an instance.
+  // A hash ring multiplies the weights of a locality and of an instance, so the weight would count twice.
   options: { connect: false, weighsLocalities: !isHashed(node.LoadBalancer) },
 });
 

@@ -16,10 +16,10 @@ export const RAW_IN_BOOTSTRAP = {
 /** The key that goes into the HTTP listeners. */
 export const LISTENER_TRACING = "envoy_listener_tracing_json";
 
-/** One of those keys. */
+/** A key of a proxy's `Config` that holds raw JSON. */
 export type RawKey = keyof typeof RAW_IN_BOOTSTRAP | typeof LISTENER_TRACING;
 
-/** All of them. */
+/** All keys that hold raw JSON. */
 export const RAW_KEYS = [...Object.keys(RAW_IN_BOOTSTRAP), LISTENER_TRACING] as readonly RawKey[];
 
 const REASON_CHARS_MAX = 200;
