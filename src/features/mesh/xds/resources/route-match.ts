@@ -43,7 +43,7 @@ export function routeMatch(match: RouteMatch, flavour: Flavour, isUsable: Patter
   for (const header of Header) {
     const name = header.Name.toLowerCase();
     const known = flavour === "grpc" ? OF_EVERY_CALL.get(name) : undefined;
-    // Metadata has fewer characters than HTTP's headers.
+    // The names of gRPC's metadata allow fewer characters than those of HTTP's headers.
     const canExist = flavour === "grpc" ? /^:?[\w.-]+$/.test(name) : isHeaderName(name.replace(/^:/, ""));
     if (known !== undefined || !canExist) {
       if (!holds(header, known)) return never("Header", `has a condition on ${quote(name)} that nothing can meet`);
@@ -62,7 +62,7 @@ export function routeMatch(match: RouteMatch, flavour: Flavour, isUsable: Patter
   }));
   return {
     ...(PathExact ? { path: PathExact } : PathRegex ? { safe_regex: regex(PathRegex) } : { prefix: PathPrefix }),
-    // It has no effect on a pattern. gRPC for Java ignores case unless it is told otherwise.
+    // `case_sensitive` has no effect on a pattern. gRPC for Java ignores case unless it is told otherwise.
     ...(!PathRegex && (CaseInsensitive || flavour === "grpc") && { case_sensitive: !CaseInsensitive }),
     ...(headers.length > 0 && { headers }),
     ...(query.length > 0 && { query_parameters: query }),

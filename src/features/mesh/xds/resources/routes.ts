@@ -48,7 +48,7 @@ export function* routesOf(
   const start = chain.Nodes[chain.StartNode]!;
   const steps = start.Type === "router" ? start.Routes : [{ Definition: {}, NextNode: chain.StartNode }];
   const ofChain = (kind: string): Warn => warnInto(problems, `${kind} in the chain of ${quote(chain.ServiceName)}: `);
-  /** Many routes may lead to one node. */
+  /** By node of the chain: the fields that send a request to it. They are built once, as many routes may lead there. */
   const ways = new Map<string, EnvoyJson>();
   const routes: EnvoyJson[] = [];
   for (const [at, { Definition, NextNode }] of steps.entries()) {

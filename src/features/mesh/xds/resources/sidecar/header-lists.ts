@@ -1,4 +1,6 @@
-// Patterns that find a value among the items of a header's list, however the list is spaced:
+// A client could get past an intention that denies a header's value by sending that value in a list, such as `x,
+// denied`. These patterns find a value among the items of a header's list, however the list is spaced:
+//
 // https://www.rfc-editor.org/rfc/rfc9110#section-5.6.1
 import type { HeaderMatch } from "../../../../../types/discovery-chain.ts";
 import { grouped, literal } from "../envoy-values.ts";

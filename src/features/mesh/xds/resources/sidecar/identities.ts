@@ -50,7 +50,10 @@ export function* allNamesBut(services: readonly string[]): Work<string | null> {
   return names.join("").length > EXCLUDED_CHARS_MAX ? null : allBut(["", ...names]);
 }
 
-/** Another name stops short of the excluded ones, or has a character that none of them has in that place. */
+/**
+ * A pattern for any name but these. Such a name stops short of the excluded ones, or has a character that none of them
+ * has in that position.
+ */
 function allBut(names: readonly string[]): string {
   const byFirst = new Map<string, string[]>();
   for (const name of names.filter(Boolean)) {

@@ -15,7 +15,7 @@ const APP = "local_app";
 /** Exposing a path takes about as long as handling this many rows. */
 const PATH_ROWS = 4;
 
-/** Adds the inbound side of a sidecar. */
+/** Adds the inbound side of a sidecar. With `isClosed`, the public listener lets nobody in. */
 export function* addInbound(sidecar: Sidecar, isClosed: boolean): Work<void> {
   const { instance, proxy, config, report, stream } = sidecar;
   const protocol = config.protocol() ?? "tcp";
@@ -114,6 +114,8 @@ function* addExposedPaths(sidecar: Sidecar, host: string): Work<void> {
   const ofChecks = (exposure?.paths ?? []).map((path) => ({ ...path, ParsedFromCheck: true }));
   const onlyAgent = { filter_chain_match: { source_prefix_ranges: agentRanges(sidecar, host) } };
   const notOwn = { name: MARK_HEADER, string_match: { exact: proxyMark(instance.ID ?? "") }, invert_match: true };
+  // Refuses a check whose header names another sidecar: its port has gone to another service, but this Envoy has not
+  // heard of that.
   const ofOthers = {
     match: { prefix: "/", headers: [{ name: MARK_HEADER, present_match: true }, notOwn] },
     direct_response: { status: 503, body: { inline_string: "The sidecar of another service still has this port" } },

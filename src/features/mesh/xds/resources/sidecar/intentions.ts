@@ -29,7 +29,10 @@ export interface Destination {
 /** Whether a source is allowed, or the intention that decides each of its requests. */
 type Verdict = boolean | Intention;
 
-/** The verdict on every source. */
+/**
+ * The verdict on every source: `named` for those that an intention names, and `others` for the rest. `byDefault` is
+ * true if the default policy allows.
+ */
 export interface SourceVerdicts {
   readonly named: ReadonlyMap<string, Verdict>;
   readonly others: Verdict;

@@ -56,7 +56,7 @@ export const http2Options = (followsClient: boolean): EnvoyJson => ({
   },
 });
 
-/** Envoy's form of a place, or what is wrong with it. */
+/** Envoy's form of an address, or a text that says what is wrong with it. */
 export function addressOf({ host, port, path, mode = "0" }: SocketAddress): EnvoyJson | string {
   if (path) {
     if (utf8(path).length > SOCKET_PATH_BYTES_MAX || path.includes("\0"))

@@ -64,7 +64,7 @@ export function* allowedRequests(
     yield Math.ceil(textSize(permission) / ROW_CHARS);
   }
   steps.push({ allows: otherwise, rule: ANY });
-  // Such a path may lead anywhere, so no rule on paths can judge it.
+  // A path with hidden dot segments, such as "/x%2F..%2Fadmin", may lead anywhere, so no rule on paths can judge it.
   if (steps.some(({ dependsOnPath }) => dependsOnPath) && steps.some(({ allows }) => !allows))
     steps.unshift({ allows: false, rule: pathMatches(HIDDEN_DOTS) });
   return firstAllows(steps);

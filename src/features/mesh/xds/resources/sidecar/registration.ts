@@ -131,5 +131,5 @@ export function warnOfUnsupported(
 /** True if traffic to other datacenters should pass a mesh gateway. */
 export const isGatewayMode = (mode: string | undefined): boolean => mode === "local" || mode === "remote";
 
-/** What happens instead. */
+/** The warning for a `MeshGateway.Mode` that asks for a mesh gateway. */
 export const DIRECTLY = "is not supported, so other datacenters are called directly (see docs/way-in.md)";

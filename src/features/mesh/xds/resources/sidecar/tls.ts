@@ -33,7 +33,7 @@ function cipherOf(suite: string): string[] {
 
 /** Services' certificates have elliptic keys. */
 const fitsLeaves = (cipher: string): boolean => cipher.includes("ECDSA");
-/** Those of Envoy's own suites that fit them. */
+/** Of the suites that fit services' certificates, true for those that Envoy uses by default. */
 const isDefault = (cipher: string): boolean => /GCM|CHACHA/.test(cipher);
 
 /** False if a direction's own limit, or its list of suites, keeps it below TLS 1.3. */

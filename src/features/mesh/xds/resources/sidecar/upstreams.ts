@@ -33,7 +33,10 @@ export function* addUpstreams(sidecar: Sidecar): Work<boolean> {
   return isLoaded;
 }
 
-/** @param room what is left for the chains of all upstreams. */
+/**
+ * Adds one upstream, or reports why it is left out. Returns false only while its chain is loading.
+ * @param room how many characters are left for the chains of all upstreams.
+ */
 function* addUpstream(
   sidecar: Sidecar,
   upstream: SidecarUpstream,
@@ -66,7 +69,7 @@ function* addUpstream(
   if (reading?.state === "loading") return false;
   if (reading?.state === "failed") return refuse("its discovery chain", `cannot be read (${reading.error.message})`);
   const chain = reading?.value ?? chainOfQuery(service, datacenter, protocol, overrides.OverrideConnectTimeout);
-  // This one works in the caller's sidecar. The destination's own sidecar answers for all others.
+  // This extension works in the caller's sidecar. All other extensions are left to the destination's own sidecar.
   if (chain.EnvoyExtensions?.some(({ Name }) => Name === "builtin/aws-lambda"))
     return refuse('EnvoyExtensions "builtin/aws-lambda"', "is not supported");
   const size = yield* sizeWrittenOut(chain);
@@ -108,7 +111,10 @@ function* addUpstream(
   return true;
 }
 
-/** Without this field, the traffic would go elsewhere or be less protected than was asked for. */
+/**
+ * Returns a field that is set but not supported. If it were ignored, the traffic would go elsewhere or be less
+ * protected than was asked for.
+ */
 function unsupportedField(upstream: SidecarUpstream, config: SidecarSettings): string | undefined {
   if (upstream.DestinationPeer) return "DestinationPeer";
   for (const field of ["DestinationNamespace", "DestinationPartition"] as const)
@@ -189,7 +195,10 @@ const keyOfTarget = ({ ID, Service, Datacenter, Peer, MeshGateway, Subset }: End
   Subset,
 ];
 
-/** Envoy opens no listener while a cluster lacks its endpoints, so targets that cannot be read get a stand-in. */
+/**
+ * The endpoints of a cluster. Envoy opens no listener while a cluster lacks its endpoints, so targets that cannot be
+ * read get an empty list as a stand-in.
+ */
 const sidecarsSource = (name: string, targets: readonly EndpointsTarget[]): XdsSource => ({
   key: JSON.stringify(["sidecars", name, targets.map(keyOfTarget)]),
   *build(mesh) {
