@@ -28,13 +28,16 @@ import type { ClientNode, Wire } from "./wire/messages.ts";
 
 const NAME_CHARS_MAX = 1024;
 const TOKEN_CHARS_MAX = 8192;
-/** The size of the messages of all streams that wait for a slice, or for the check of a token. */
+/**
+ * The total size of the messages, of all streams, that may wait for a slice (their share of a turn) or for the check of
+ * a token.
+ */
 const WAITING_BYTES_MAX = 32 * 2 ** 20;
 /** How many messages of one stream may wait. */
 const WAITING_MAX = 1024;
 /** A stream with up to this many names and resources reads its messages at once. */
 const SMALL_MAX = 256;
-/** The streams of a token that may read no service. */
+/** The most streams that a token may have if it may read no service. */
 const USELESS_MAX = 256;
 /** The least cost of reading a message. */
 const MESSAGE_ROWS = 16;
@@ -102,7 +105,7 @@ export class XdsSession implements GrpcHandler {
       const isQuick = this.#size <= SMALL_MAX && message.length <= SMALL_MAX * BYTES_A_ROW;
       if (this.#isChecked && this.#inbox.length === 0 && (isQuick || !hasRoom)) return this.#take(message);
       if (!hasRoom) return this.end("resourceExhausted", "Too many requests are waiting at this agent: try again");
-      // It is a view, and would keep a larger buffer.
+      // The message is copied, because it is a view that would keep a larger buffer in memory.
       this.#inbox.push(Uint8Array.from(message));
       waiting.bytes += message.length;
       this.#job.request();
@@ -173,7 +176,7 @@ export class XdsSession implements GrpcHandler {
   }
 
   rightsChanged(): void {
-    // Only the client knows the names that were not kept.
+    // Names that the token could not read were not kept. Only the client knows them, so it must connect and ask again.
     if (this.droppedNames > 0) this.end("unavailable", "The token's rights have changed: connect again");
     else if (this.#inbox.length > 0) this.#job.request();
   }

@@ -194,6 +194,7 @@ export class StreamMachine {
     return (kind === "listener" && this.#offer.listenerNote) || "";
   }
 
+  /** The listeners or clusters for a client that has asked for all of them, or null while the response must wait. */
   #everything(kind: ResourceKind): Item[] | null {
     const own = this.subscriptions[kind];
     const { whole, items } = this.#offer;
@@ -247,12 +248,14 @@ export class StreamMachine {
       if (added.some(isUnread)) unread.add(item);
       else if (canWarm && added.some(({ name }) => !this.#isWarm(name))) cold.add(item);
     }
-    // Only the wait for the client has an end. What it runs now is better than a way to a cluster without endpoints.
+    // The wait for the client to warm a cluster has a time limit, but the wait for our own reads has none. What the
+    // client already runs is better than a route to a cluster without endpoints.
     if (cold.size === 0) own.heldAtMs = null;
     else if (!this.#isBefore((own.heldAtMs ??= this.#nowMs) + CLIENT_TIMEOUT_MS)) cold.clear();
     return items.flatMap((item) => (unread.has(item) || cold.has(item) ? (own.sent.get(item.name) ?? []) : item));
   }
 
+  /** True if this cluster's endpoints are not offered yet, not even as a stand-in for a failed read. */
   #isUnbuilt(cluster: string): boolean {
     if (!this.subscriptions.cluster.isWildcard)
       return !this.#offer.items.endpoints.has(cluster) && !this.subscriptions.endpoints.inherited.has(cluster);
@@ -288,6 +291,7 @@ export class StreamMachine {
     });
   }
 
+  /** The listeners or clusters that the client has asked for by name, or null while the response must wait. */
   #named(kind: ResourceKind): Item[] | null {
     const own = this.subscriptions[kind];
     const { items, lacking } = this.#offer;

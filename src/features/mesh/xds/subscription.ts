@@ -80,7 +80,10 @@ export class Subscription {
     return this.sent.get(item.name)?.hash !== item.hash || this.due?.has(item.name) === true;
   }
 
-  /** True if a failed read has shaped this item, and the client may still have the resource from an earlier stream. */
+  /**
+   * True if this item is empty only because a read has failed, and the client may still have the real resource from an
+   * earlier stream.
+   */
   mayHaveBetter(item: Item | undefined): boolean {
     if (item === undefined || !(item.isStandIn || item.isIncomplete)) return false;
     return this.hasReconnected && this.inherited.has(item.name) && !this.sent.has(item.name);

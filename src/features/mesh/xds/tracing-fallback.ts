@@ -8,12 +8,12 @@ import type { RuleProblem, XdsResource } from "./resources/source.ts";
 
 const USUAL = JSON.stringify(USUAL_TRACING);
 const REASON_CHARS_MAX = 400;
-/** Envoy gives each rejected listener a line. These have nothing to do with tracing. */
+/** In Envoy's reason, each rejected listener has a line. Lines that match this have nothing to do with tracing. */
 const OF_ADDRESS = /cannot bind|duplicate address/;
 
 type Body = { filter_chains: { filters: { typed_config?: { tracing?: unknown } }[] }[] };
 
-/** A listener without its tracing, and that as text. It is undefined for a TCP listener. */
+/** Returns a listener without its tracing, and the tracing as JSON text, which is undefined for a TCP listener. */
 function split({ json }: Item): { body: Body; tracing: string | undefined } {
   const body = JSON.parse(json) as Body;
   const proxy = body.filter_chains[0]?.filters.at(-1)?.typed_config ?? {};
@@ -22,7 +22,10 @@ function split({ json }: Item): { body: Body; tracing: string | undefined } {
   return { body, tracing };
 }
 
-/** Envoy puts a dump of the whole filter before a broken rule. */
+/**
+ * The part of Envoy's reason that is worth showing. Envoy puts a dump of the whole filter before the rule that was
+ * broken.
+ */
 function gistOf(reason: string): string {
   const rule = /Proto constraint validation failed.*/.exec(reason)?.[0];
   return (rule ?? reason.split("\n").find((line) => !OF_ADDRESS.test(line))!).slice(0, REASON_CHARS_MAX);

@@ -1,4 +1,5 @@
-// The source that a sidecar's stream starts with. Other clients get one for each name, from proxyless.ts.
+// A "source" is a builder of xDS resources (source.ts). This is the one that a sidecar's stream starts with. Other
+// clients get one for each name that they ask for, from proxyless.ts.
 import { sidecarOf } from "./sidecar/sidecar.ts";
 import type { RuleProblem, XdsSource } from "./source.ts";
 

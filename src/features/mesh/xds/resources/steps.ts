@@ -3,7 +3,10 @@
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Mesh } from "./source.ts";
 
-/** A step passes through several generators, which costs more than most items. */
+/**
+ * How many items `mapped` handles in one step. A step passes through several generators, which costs more than most
+ * items.
+ */
 const ITEMS_AT_ONCE = 32;
 
 /** Like `Array.from` with a function. Each item counts as a row. */
@@ -13,6 +16,9 @@ export function* mapped<T, R>(items: Iterable<T>, make: (item: T) => R): Work<R[
   return made;
 }
 
-/** Does work that reads nothing, or joins those who do it for the same key and the same objects. */
+/**
+ * Does `work`, or shares the result of another build that does it for the same key and the same `inputs`. That build
+ * may have another token, so the work must read nothing from `mesh`.
+ */
 export const shared = <T>(mesh: Mesh, key: string, inputs: readonly object[], work: () => Work<T>): Work<T> =>
   mesh.share?.(key, inputs, work) ?? work();

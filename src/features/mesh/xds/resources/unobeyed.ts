@@ -15,6 +15,7 @@ import type { SidecarUpstream } from "./sidecar/registration.ts";
 import { sidecarOf } from "./sidecar/sidecar.ts";
 import type { Mesh, RuleProblem, Reading } from "./source.ts";
 
+/** How many of an entry's different upstream overrides the trial sidecar gets. */
 const OVERRIDES_MAX = 200;
 const PROBLEMS_MAX = 20;
 /** Why nothing obeys the entries of these kinds. */
@@ -30,7 +31,9 @@ const ONLY_STORED: ReadonlyMap<string, string> = new Map([
 /** Two datacenters that need not exist. Some fields matter only for another one. */
 const HERE = "here";
 const THERE = "elsewhere";
-/** Where a sidecar's report says that a field is, which the caller knows already. */
+/**
+ * The start of a warning, which names the record that has the field. It is cut off, since the caller knows the record.
+ */
 const PLACE = /^(?:Proxy\.|mesh entry: |service-\w+ "(?:[^"\\]|\\.)*"[:,] )+/;
 const OF_TARGET = /\btarget "/;
 
