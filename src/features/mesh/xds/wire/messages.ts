@@ -74,7 +74,7 @@ export const loadWire: () => Promise<Wire> = lazy(async () => {
   return { decodeRequest, decodeNode, encodeResource, encodeInSteps, encodeResponse, canonical, registry };
 });
 
-/** The descriptors leave these out, to save space. */
+/** Adds each field's name in camel case. The descriptors leave those names out, to save space. */
 function addJsonNames(messages: readonly DescriptorProto[]): void {
   for (const { field, nestedType } of messages) {
     for (const each of field) each.jsonName = each.name.replace(/_(.)/g, (_, next: string) => next.toUpperCase());

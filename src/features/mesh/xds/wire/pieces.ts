@@ -19,7 +19,7 @@ type Entry = readonly [key: string, value: unknown];
 /** A field with a length, or fields that are encoded already. */
 type Part = readonly [number: number, value: Uint8Array] | Uint8Array;
 
-/** How many values it has. The count stops soon after `most`. */
+/** Counts the JSON values in `value`, nested ones included. The count stops soon after `most`. */
 function weightOf(value: unknown, most: number = PIECE_VALUES_MAX): number {
   if (typeof value === "string") return 1 + value.length / VALUE_CHARS;
   if (typeof value !== "object" || value === null) return 1;
@@ -107,7 +107,10 @@ export class PieceEncoder {
     return bytes;
   }
 
-  /** The JSON of Google's own types does not show their fields. */
+  /**
+   * Encodes the fields of a large message. Google's own types need cases of their own, because their JSON does not show
+   * their fields.
+   */
   *#parts(type: DescMessage, value: object): Work<Part[]> {
     if (type.typeName === "google.protobuf.Any") {
       const { "@type": url, ...fields } = value as { "@type": string };
