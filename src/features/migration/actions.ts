@@ -30,7 +30,8 @@ export const migrationStatus: AgentAction<{ refreshes: boolean } | null, Migrati
   name: "migration.status",
   gateway: { route: "/v1/operator/migration", values: null },
   needs: () => [toRead("operator")],
-  // The names come from Consul's snapshot, so they need the same permission as a snapshot.
+  // The names of nodes and records in the status come from Consul's snapshot, so they need the same permission as a
+  // snapshot.
   visible(status, rights) {
     if (rights.meets(toWrite("acl"))) return status;
     const hide = (): string => "<hidden>";
@@ -45,7 +46,7 @@ export const migrationStatus: AgentAction<{ refreshes: boolean } | null, Migrati
   run: async (agent, args) => (await serverOf(agent)).status(args?.refreshes !== false),
 };
 
-/** Takes a step. It can replace all data and tokens on either side. */
+/** Takes a step of the migration, such as `switch` or `back`. It can replace all data and tokens on either side. */
 export const migrationStep: AgentAction<StepArgs, MigrationOutcome> = {
   kind: "action",
   at: "leader",
@@ -111,7 +112,10 @@ export const migrationRestoring: AgentAction<null, boolean> = {
 const RELAYED_PATHS =
   /^\/v1\/(?:kv|txn|session|catalog|health|query|config|coordinate|discovery-chain|watch|peerings?|(?:ex|im)ported-services|connect\/intentions|acl(?!\/explain)|internal\/(?:acl|ui(?!\/self|\/metrics-proxy)))(?:\/|$)/;
 
-/** True if Consul serves this path in the `front` phase. The other paths concern an agent or the servers themselves. */
+/**
+ * True if Consul serves this path in the `front` phase, in which our agents pass their requests on to it. The other
+ * paths concern an agent or the servers themselves.
+ */
 export function isRelayedPath(path: string): boolean {
   // Consul routes by the decoded path.
   const decoded = path.replaceAll(/%[0-7][\da-f]/gi, decodeURIComponent);

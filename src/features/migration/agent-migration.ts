@@ -84,7 +84,10 @@ export const isMigrating = (error: unknown): boolean => error instanceof Operati
 
 /** Loads the migration's code on demand, and passes requests to it while Consul must serve them. */
 export class AgentMigration implements Detour {
-  /** True if Consul served the last request. It saves a call, and may be wrong: the servers decide. */
+  /**
+   * True if Consul served the last request. The next one then skips the store, which saves a call. It may be wrong: the
+   * servers decide.
+   */
   isInFront = false;
   readonly #agent: Agent;
   readonly #loader: MigrationLoader | undefined;

@@ -6,7 +6,7 @@ import type { MigrationStatus, MigrationTransfer } from "../../../types/migratio
 
 const POLL_MS = 1000;
 
-/** Runs `step`. Without a terminal, it makes no request of its own. */
+/** Runs `step`, and shows its progress on a terminal. Without a terminal, it does not poll the leader. */
 export async function duringStep<T>(io: CliIo, transport: Transport, step: () => Promise<T>): Promise<T> {
   if (io.statusLine === undefined) return step();
   const over = new AbortController();

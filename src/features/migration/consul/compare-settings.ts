@@ -86,7 +86,7 @@ const FIELDS: Readonly<Record<string, string>> = {
   translate_wan_addrs: "TranslateWANAddrs",
 };
 
-/** Its value is what happens to a connection that no intention matches. */
+/** The setting that decides a connection that no intention matches. */
 export const INTENTIONS = "default_intention_policy";
 const NO_BUILD = { version: "", versionPrerelease: "", versionMetadata: "", revision: "", buildDate: "" };
 const LIMIT_MODES = ["disabled", "permissive", "enforcing"];

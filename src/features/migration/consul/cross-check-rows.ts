@@ -56,7 +56,7 @@ export function dropOrphans(rows: RowSet, losses: Losses): void {
   for (const key of rows.tombstones.keys()) if (keys.has(key)) rows.tombstones.delete(key);
 }
 
-/** Reports rows that are kept but do not work here. Dropping a policy could drop a `deny`. */
+/** Reports rows that do not work here. They are kept all the same, because dropping a policy could drop a `deny`. */
 export function reportUnusable(rows: RowSet, losses: Losses): void {
   for (const { Name, Rules } of rows.of("aclPolicies").values())
     if (!succeeds(() => parsePolicy(Rules)))

@@ -132,7 +132,7 @@ export const autopilotRow: Decoder<AutopilotConfig> = object({
   ...indexes,
 });
 
-/** The rest of that record, which only a higher format version stores. */
+/** The Enterprise fields of the autopilot configuration, which only a higher format version stores. */
 export const autopilotEnterprise: Decoder<Partial<AutopilotConfig>> = object({
   RedundancyZoneTag: string,
   DisableUpgradeMigration: bool,

@@ -3,6 +3,7 @@ import type { LeftOut } from "../../../types/left-out.ts";
 
 export type { LeftOut };
 
+/** How many names are kept as examples of each kind of loss. */
 const NAMES_MAX = 5;
 
 /** Counts losses by kind. */

@@ -109,7 +109,7 @@ export async function writeConsulState(
   base?: ConsulState,
   pause?: Pause,
 ): Promise<WriteReport & { state: Uint8Array }> {
-  // Query templates are tried out.
+  // Query templates are expanded on trial, which needs the library for regular expressions.
   await loadPatterns();
   const writer = new ConsulWriter(source.index, base);
   let count = 0;
@@ -158,7 +158,7 @@ class ConsulWriter {
   take(record: SnapshotRecord): void {
     if (record.table === "tombstones") this.#rows.tombstones.set(record.key, record.index);
     if (!("record" in record) || BOOKKEEPING.has(record.table)) return;
-    // Consul would keep such a key for ever. Its name may be a secret.
+    // Consul would keep an expiring key for ever. The report leaves out the key's name, which may be a secret.
     if (record.table === "kv" && record.record.ExpiresAtMs !== undefined) this.#losses.add("expiring keys");
     else if (record.table === "urlChecks") this.#urls.add(record.record.ServiceID);
     else if (CONSUL_TABLES.has(record.table)) this.#rows.add(record.table, record.record);
@@ -174,7 +174,10 @@ class ConsulWriter {
     return { leftOut: this.#losses.list(), oldestConsul: `1.${this.#minorNeeded}` };
   }
 
-  /** Consul would never run their checks, so a dead one would pass for ever, even beside its new registration. */
+  /**
+   * Drops the instances whose URLs our servers check. Consul would never run those checks, so a dead instance would
+   * pass for ever, even beside its new registration.
+   */
   #dropUrls(): void {
     const isUrl = (node: string, id: string): boolean => node === URL_NODE && this.#urls.has(id);
     const services = this.#rows.of("services");
