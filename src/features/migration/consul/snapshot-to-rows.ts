@@ -39,7 +39,7 @@ export interface ConsulState {
   readonly leftOut: LeftOut[];
   /** The records that have no row, each with its type byte. They can be written back unchanged. */
   readonly foreign: readonly Uint8Array[];
-  /** Those of them that clients write, each described, with the index of its last change. */
+  /** The records in `foreign` that clients write: a description of each, and the index of its last change. */
   readonly foreignWrites: ReadonlyMap<string, number>;
   /** Consul's own table of indexes and counters. */
   readonly tableIndexes: ReadonlyMap<string, number>;
@@ -115,7 +115,7 @@ function whyForeign(fields: Fields): string | null {
  * @throws OperationalError `invalid-request` if it is malformed.
  */
 export async function readConsulState(state: Uint8Array, pause?: Pause): Promise<ConsulState> {
-  // Query templates are tried out.
+  // Query templates are expanded on trial, which needs the library for regular expressions.
   await loadPatterns();
   const reader = new ConsulReader();
   return reader.finish(await visitRecords(state, (record) => reader.take(record), pause));

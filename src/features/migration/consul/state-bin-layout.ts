@@ -40,6 +40,7 @@ const NAMES = new Map<number, string>(Object.entries(TYPE).map(([name, type]) =>
 /** The name of a record type. */
 export const typeName = (type: number): string => NAMES.get(type) ?? `Unknown(${type})`;
 
+/** By record type: the fields that hold bytes. Consul's MessagePack does not tell bytes from text. */
 const BINARY = new Map<number, BinaryFields>([
   [TYPE.KVS, { Value: {} }],
   [TYPE.Intention, { CreatedAt: {}, UpdatedAt: {} }],

@@ -1,5 +1,6 @@
-// Keeps the copy of Consul's tokens, roles and policies current. It reads them from Consul's API, because the time that
-// a snapshot takes grows with the number of keys. See DESIGN.md.
+// While Consul is the source of truth, the store holds a copy of its data. This keeps the tokens, roles and policies of
+// that copy current. It reads them from Consul's API, because the time that a snapshot takes grows with the number of
+// keys. See ../DESIGN.md.
 import type { CopiedRow } from "../../../state/commands/source-of-truth-fence.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { StoredToken } from "../../../types/acl.ts";

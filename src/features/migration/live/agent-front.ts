@@ -50,6 +50,7 @@ export async function serveEither<T>(agent: Agent, request: FrontRequest<T>): Pr
   }
 }
 
+/** One request's attempts at Consul and at the store. */
 class Passage<T> {
   isGone = false;
   readonly #agent: Agent;
@@ -74,6 +75,7 @@ class Passage<T> {
     const isLocal = request.datacenter === "" || request.datacenter === this.#agent.datacenter;
     const limitMs = (this.#untilMs ?? request.startedMs) + HOLD_MAX_MS;
     // Another datacenter may be Proconsul's, so Consul is asked only if that fails.
+    // The datacenter whose servers relay the request to Consul: "" for this one, or null to ask the store first.
     let via: string | null = isLocal ? "" : null;
     for (;;) {
       if (via !== null) {
@@ -116,6 +118,7 @@ class Passage<T> {
   }
 }
 
+/** An unchanged reply that comes sooner than this counts as one that did not block. */
 const BLOCKED_MIN_MS = 1000;
 
 const isSame = (reply: ConsulReply, index: number): boolean =>

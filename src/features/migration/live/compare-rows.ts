@@ -66,7 +66,10 @@ export const nodeNames = (rows: readonly { Node: string }[]): Set<string> =>
 export const liveAgents = ({ checks }: RowsByTable): Set<string> =>
   nodeNames(checks.filter(({ CheckID, Status }) => CheckID === SERF_HEALTH && Status === "passing"));
 
-/** Consul's servers and link agents, unless applications use them. They do not move. */
+/**
+ * The nodes that do not move: Consul's servers, and its "link" agents, whose node meta has `proconsul = link`. A node
+ * that applications use is not among them.
+ */
 export function infrastructure({ nodes, services, sessions }: RowsByTable): Set<string> {
   const used = nodeNames([...services.filter(({ ID }) => ID !== SERVER_SERVICE), ...sessions]);
   const servers = services.filter(({ ID }) => ID === SERVER_SERVICE);

@@ -59,7 +59,7 @@ export class MigrationLeader {
     return this.#serial.take(work);
   }
 
-  /** Ends the hold of this task's epoch, unless the running step does. */
+  /** Releases the writes that are held in this task's phase, unless the running step does so first. */
   async releaseAfterStep(task: Task): Promise<void> {
     while (!task.signal.aborted) {
       await this.alone(() => release(task)).catch(() => {});

@@ -1,4 +1,8 @@
-// A piece of the leader's work. Once its signal aborts, it can write neither to the log nor to Consul.
+// A piece of the leader's work in a migration from Consul. Once its signal aborts, it can write neither to the log nor
+// to Consul.
+//
+// The "record" is the migration's state in the store. Its "epoch" rises with each change of phase, and a write names
+// it, so that one from an earlier phase is refused.
 import type { Agent } from "../../../agent/agent.ts";
 import { encode } from "../../../codec/value.ts";
 import type { Command } from "../../../state/command.ts";
@@ -25,6 +29,7 @@ export const NO_MIGRATION: Migration = {
  * reached after its last snapshot, and an index must not go back.
  */
 const INDEX_MARGIN = 1_000_000;
+/** About how many bytes of copied rows go into one entry of the Raft log. */
 const ENTRY_BYTES = 256 * 1024;
 
 /** The migration's record on a server. */

@@ -70,7 +70,10 @@ const GOALS: Partial<Record<MigrationStep, MigrationPhase>> = {
 const GENERATED = /^(?:Connect CA|virtual IP|bound-api-gateway)/;
 const READ_BACK_RETRY_MS = 200;
 
-/** Ends a hold whose step has failed or lost its leader. The source of truth stays where it was. */
+/**
+ * `switch` and `back` hold all writes while they move the data. This releases the writes if such a step has failed or
+ * lost its leader. The source of truth stays where it was.
+ */
 export async function release(task: Task): Promise<void> {
   const { Phase } = task.record;
   if (Phase === "switching") await task.set({ Phase: "front" });

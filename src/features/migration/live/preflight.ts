@@ -25,7 +25,7 @@ export interface ConsulSurvey {
   readonly rows: RowsByTable;
   readonly unmoved: UnmovedMachine[];
   readonly leftOut: string[];
-  /** Empty before the switch. */
+  /** The writes that clients sent to Consul after the switch to Proconsul. Empty before the switch. */
   readonly strayWrites: string[];
   /** The stray writes that `back` would erase. */
   readonly erasedByBack: string[];

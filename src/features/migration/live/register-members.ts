@@ -16,12 +16,21 @@ import { each } from "./waiting.ts";
 
 const TICK_MS = 200;
 const RETRY_MS = 1000;
+/** How often the members are compared with Consul if the pool has not changed. */
 const FULL_PASS_MS = 10_000;
+/** How long a request waits for its node to be registered in Consul. */
 const ADMIT_MS = 10_000;
+/** How long to wait for Consul to remove the node of an agent that its pool was told to forget. */
 const PRUNE_MS = 5000;
-/** A new leader may not know all members yet. */
+/**
+ * How long a moved machine may be missing from our pool before it counts as failed. A new leader may not know all
+ * members yet.
+ */
 const ABSENT_GRACE_MS = 60_000;
-/** Consul's leader compares its pool with the catalog once a minute, so a node that lasts this long is safe. */
+/**
+ * How long the status reports that Consul has removed a node. Consul's leader compares its pool with the catalog once a
+ * minute, so a node that lasts this long is safe.
+ */
 const REMOVED_SHOWN_MS = 180_000;
 const SERF_ALIVE = 1;
 const CHECKS = `/v1/health/state/any?filter=${encodeURIComponent(`CheckID == "${MOVED_CHECK}" or CheckID == "${SERF_HEALTH}"`)}`;
@@ -79,7 +88,10 @@ export class ConsulMembers {
     return [...this.#removedAtMs].flatMap(([node, atMs]) => (now - atMs < REMOVED_SHOWN_MS ? [removedText(node)] : []));
   }
 
-  /** The result lists the folded names of the nodes that are fully copied now, and unchanged when it is called. */
+  /**
+   * Returns a function for later. It lists the folded names of the nodes that were fully copied to Consul at this call,
+   * and have not changed since.
+   */
   settled(): () => Set<string> {
     const { server } = this.#task.agent;
     const copied = [...this.#copied];

@@ -18,7 +18,7 @@ import { recordOf } from "./leader-task.ts";
 
 /** The longest that one call blocks in Consul. */
 const SLICE_MS = 25_000;
-/** The longest that one call is held. The agent then asks again. */
+/** The longest that one call waits while a step holds requests. The agent then asks again. */
 const HELD_MS = 5000;
 /** For this long after a restore, Consul's followers and caches may still have the state from before the switch. */
 const SETTLE_MS = 60_000;
@@ -122,7 +122,9 @@ export class Relay {
     return isCurrent || server.reads.untilCurrent(config.performance.rpcHoldTimeoutMs);
   }
 
-  /** Never empty with ACLs on, because the Consul agent would then use its own default token. */
+  /**
+   * The token to send. It is never empty with ACLs on, because the Consul agent would then use its own default token.
+   */
   #tokenOf(token: string): string {
     if (!this.#agent.gate.isOn || token === "") return ANONYMOUS_SECRET_ID;
     if (!/^[\x21-\x7e]+$/.test(token)) throw aclNotFound();
