@@ -21,7 +21,7 @@ export async function restoreConsulState(
     checkRoom(platform.host, { bytes: await conversionBytes(timers, state) });
   const { snapshot, leftOut } = await convertConsulState(timers, state);
   const Access = await serverRole.restore(snapshot, origin, options);
-  // Consul's own command line ignores the reply.
+  // The losses are logged too, because Consul's own command line ignores the reply.
   for (const { What, Count } of options.isDryRun === true ? [] : leftOut)
     log.warn("left out of the restored Consul snapshot", { what: What, count: Count });
   return { LeftOut: leftOut, Access };

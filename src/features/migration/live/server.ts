@@ -33,11 +33,14 @@ import { within } from "./waiting.ts";
 const REFRESH_MS = 5000;
 /** The status reads a new snapshot if the last one is older than this. */
 const STATUS_AGE_MS = 2000;
+/** After failed writes, the least time between two checks of whether this server still reaches Consul. */
 const PROBE_REST_MS = 5000;
+/** The least pause between two blocking queries for one of Consul's lists of ACL records. */
 const ACL_REST_MS = 100;
+/** The same for the queries that watch for "stray" writes, which clients still send to Consul after the switch. */
 const STRAY_REST_MS = 30_000;
 const STRAY_WRITES_SHOWN = 1000;
-/** A missing key reports the index of Consul's last write to any key. */
+/** The blocking queries that notice stray writes. A missing key reports the index of Consul's last write to any key. */
 const STRAY_WATCHES = ["/v1/kv/proconsul/migration/missing", "/v1/catalog/nodes"];
 
 /** The migration on one server. */
@@ -217,7 +220,7 @@ export class ServerMigration implements MigrationServer, StepHost {
   }
 }
 
-/** No code that is returned here makes the route repeat the step. */
+/** The error of a failed step. It never has a code for which the request would be retried, and the step repeated. */
 function stepError(error: unknown, { signal, record }: Task): unknown {
   if (signal.aborted)
     return new OperationalError(

@@ -13,7 +13,7 @@ import type { Task } from "./leader-task.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
-/** The two sides, and the index up to which the store has Consul's writes. */
+/** Consul's rows (`theirs`), the store's (`ours`), and the index up to which the store has Consul's writes. */
 interface Sides {
   readonly theirs: RowsByTable;
   readonly ours: RowsByTable;

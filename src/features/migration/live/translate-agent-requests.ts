@@ -73,7 +73,8 @@ const QUERIES: ReadonlyMap<string, Row[1]> = new Map([
   row(
     healthNode,
     ({ of }) => `health/node/${part(of)}`,
-    // Anti-entropy would remove the check under any other name.
+    // In Consul, a machine that has moved to Proconsul has `MOVED_CHECK` in place of `serfHealth`. Anti-entropy would
+    // remove that check under any name but `serfHealth`.
     (json: HealthCheck[]) =>
       checks(json).map((one) => (one.CheckID === MOVED_CHECK ? { ...one, CheckID: SERF_HEALTH } : one)),
   ),
