@@ -6,7 +6,10 @@ import { OperationalError } from "../../../types/error.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 
 const IGNORED_MAX = 10;
-/** How far to look for a line after which the text can be cut. */
+/**
+ * `lineOf` parses the first lines of the rules, and a cut may leave invalid syntax. It then tries this many lines back
+ * for one after which the text can be cut.
+ */
 const UNCUT_LINES_MAX = 8;
 const CHARACTERS_PER_ROW = 16;
 const SYNTAX = /^Failed to parse ACL rules: At (\d+):\d+: /;

@@ -1,5 +1,6 @@
-// The difference between two sets of rules. Every verdict comes from `RuleSet`, which also decides real requests.
-// A verdict can change only at a name or a prefix that some rule mentions, so asking about those covers all names.
+// The difference between two sets of ACL rules, for the web UI's preview of a change. Every verdict comes from
+// `RuleSet`, which also decides real requests. A verdict can change only at a name or a prefix that some rule mentions,
+// so asking about those covers all names.
 import type { ManyIdentities } from "../../../acl/many-identities.ts";
 import { type ParsedPolicy, RESOURCES, type Rule } from "../../../acl/policy.ts";
 import type { Resource } from "../../../acl/rights.ts";

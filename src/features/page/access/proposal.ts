@@ -1,4 +1,5 @@
-// Turns the request for a preview into the records before and after the change.
+// Before a token, policy or role is saved or deleted, the web UI previews what that would do. This turns the request
+// for such a preview into the ACL records before and after the change.
 import { resolveGrants } from "../../../endpoint/acl/links.ts";
 import { grantFields, linkList } from "../../../http/routes/acl-body.ts";
 import { record } from "../../../http/body-decoders.ts";

@@ -20,7 +20,7 @@ import { type AclDraft, proposalOf } from "../access/proposal.ts";
 /** `secondary` is set by a datacenter that has no tokens, and so asks the primary on its own behalf. */
 type PreviewArgs = { draft: AclDraft; secondary?: DatacenterSettings };
 
-/** It shows only what `acl:read` could work out from the records. */
+/** The preview. It needs only `acl:read`, because it shows only what such a token could work out from the records. */
 export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
   ...AT_SERVER,
   name: "ui.acl-preview",

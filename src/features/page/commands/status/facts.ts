@@ -10,7 +10,7 @@ import { errorMeans } from "../../../../types/error-phrases.ts";
 import type { FailingCheck, JournalKind } from "../../../../types/journal.ts";
 import type { RouteHealth } from "../../../../types/route-health.ts";
 
-/** Longer than an agent holds a request while there is no leader. */
+/** How long the agent may be silent. It is longer than an agent holds a request while there is no leader. */
 const SILENCE_MS = 15_000;
 const JOURNAL_ROWS = 400;
 /** The leader gives the agents of a restored catalog this long to join. */
@@ -53,7 +53,7 @@ export async function readFacts(
   reads: ReadOptions,
 ): Promise<StatusFacts> {
   const options = { ...reads, silenceMs: SILENCE_MS };
-  // Asking first spares the seconds for which an agent would hold each read.
+  // Without a leader, an agent would hold each read for seconds. Asking for the leader first avoids that wait.
   const leader = await client.transport.read<string>("status/leader", { silenceMs: SILENCE_MS });
   try {
     if (leader.value !== "") return await readAll(client, name, options, true);
@@ -97,6 +97,7 @@ async function readAll(
   });
   const isMissing = name !== undefined && catalog.value.length === 0;
   const names = isMissing ? Object.keys(known(await get<object>("catalog/services")) ?? {}) : [];
+  // Many writes of keys may have pushed the rows about checks out of the limit, so those are then read separately.
   const isCrowded = (known(journal) ?? []).filter(({ Kind }) => Kind === "kv").length >= JOURNAL_ROWS / 2;
   const checkRows = known(isCrowded ? await recent("check") : journal) ?? [];
   return {

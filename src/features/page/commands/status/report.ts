@@ -1,4 +1,5 @@
-// From facts to what `status` says, which is also its JSON. `causes` judges and words the problems, as for the web UI.
+// Turns the agent's replies (facts.ts) into the report that `proconsul status` prints, which is also its JSON. The
+// `causes` code judges and words the problems, as it does for the web UI.
 import { alertTrouble } from "../../../../causes/alert-trouble.ts";
 import {
   type Catalog,
