@@ -153,7 +153,10 @@ function* listServices(
   return { value, isFiltered: hidesLinks || hidesInstances };
 }
 
-/** Counts the links whose both ends the token may see, without spelling out each `*`. */
+/**
+ * A link says that a gateway serves a service. This counts the links of which the token may see both ends, without
+ * expanding each `*` into all services.
+ */
 function* countLinks(
   { gateways, typical }: GatewayLinks,
   rights: Rights,

@@ -1,4 +1,4 @@
-// The routes of the page's view Access. Consul lacks them.
+// The routes behind the web UI's Access view, which manages ACLs. Consul lacks them.
 import { aclsDisabled } from "../../../endpoint/acl/server-view.ts";
 import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { Context } from "../../../http/handler-context.ts";
