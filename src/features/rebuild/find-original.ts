@@ -12,7 +12,7 @@ import type { RecoveryFileContents } from "../init/keys/recovery-file.ts";
 
 const ASK_MS = 10_000;
 
-/** Says how it is known that the original runs. Null only means that nobody said so. */
+/** Returns a phrase that says how the original was found running. Null only means that no sign of it was found. */
 export async function findOriginal(
   { datacenter, authority }: RecoveryFileContents,
   store: StateStore,

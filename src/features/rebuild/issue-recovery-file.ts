@@ -69,7 +69,7 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
       return { SavedMs: mark.savedMs, Changed, LosesBackup: losesBackup(mark.fingerprint, recovery), Secrets };
     },
     issue(token) {
-      // With ACLs off, or by a default policy, anybody has the right.
+      // With ACLs off, or with a default policy that allows, anybody has `acl:write`. So a real token is required too.
       const accessorID = agent.gate.peek(token)?.accessorId ?? "";
       if (resolver === null || accessorID === "" || accessorID === ANONYMOUS_ACCESSOR_ID)
         throw new OperationalError("permission-denied", "Permission denied: the recovery file needs ACLs and a token");

@@ -93,7 +93,10 @@ async function fromArchive(
   return { store, index, isStillWritten };
 }
 
-/** No agent's token is in such a backup, so the file's keys would bring no agent back. A restore loses nothing more. */
+/**
+ * The advice for a backup without ACLs. No agent's token is in such a backup, so the file's keys would bring no agent
+ * back. A plain restore loses nothing more.
+ */
 function withoutAcls({ flags }: Invocation, datacenter: string): string {
   const given = (name: string): string => (flags.has(name) ? ` -${name}=${forShell(flags.string(name))}` : "");
   // The archive's URL may hold a password.

@@ -20,7 +20,7 @@ import type { RecoveryFileContents } from "../init/keys/recovery-file.ts";
 /** What a datacenter is rebuilt from. */
 export interface Rebuild {
   readonly recovery: RecoveryFileContents;
-  /** That of the file as it was saved, whatever flags have changed. */
+  /** The fingerprint of the recovery file as it was saved, even if flags such as `-from` have changed `recovery`. */
   readonly fingerprint: string;
   readonly store: StateStore;
   /** New writes get indexes above this. */
@@ -61,7 +61,7 @@ export function rebuiltStore(
       "conflict",
       `The backup has a node ${quote(config.nodeName)} that was not a server: choose another name with -node`,
     );
-  // They may have been spent or deleted since.
+  // The backup's invitations may have been used or deleted since it was made.
   for (const { ID: id } of store.invitations().value) apply({ type: "invitation.delete", id });
   if (isRehearsal) for (const { AccessorID: id } of workerTokens(store)) apply({ type: "acl.token-delete", id });
   else if (store.urlChecks().length > 0) apply({ type: "url.hand-over", cluster: "" });

@@ -21,8 +21,12 @@ const PAUSE_MS_MAX = 30_000;
 const NOTICE_PAUSE_MS_MAX = 10_000;
 /** A pause grows evenly, over this many rounds. */
 const ROUNDS_TO_MAX = 40;
-/** One that answers tells of all that it knows. */
+/**
+ * How many addresses one round tries to join. A few suffice, since an agent that answers tells of all members that it
+ * knows.
+ */
 const CALLED_AT_ONCE = 32;
+/** How many agents are sent the notice of the rebuild (notice.ts) at the same time. */
 const TOLD_AT_ONCE = 128;
 /** A machine that is lost too holds up a round of notices for this long. A later reply still counts. */
 const NOTICE_WAIT_MS = 2000;
@@ -81,7 +85,8 @@ export async function recalling(agent: Agent, file: string): Promise<ServerPart>
     await Promise.all(Array.from({ length: TOLD_AT_ONCE }, work));
     isConfirmed = all.length > 0;
     if (replaces.length > 0) return missing().length > 0;
-    // For good, or this server would take the agents whenever the original restarts.
+    // The original still answers. This server gives up replacing it for good, or it would take the agents whenever the
+    // original restarts.
     log.warn(OUTLIVED);
     await platform.blobs.delete(FILES.replaces);
     return false;

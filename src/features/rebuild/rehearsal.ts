@@ -1,4 +1,6 @@
-// A rehearsal is a rebuild without the original's links, by the rule of state/outside-links.ts.
+// Decides whether `init -rebuild` replaces the original datacenter or is only a rehearsal. A rehearsal makes a copy
+// that must leave the original alone. So it gets none of the original's links to the outside: its agents, Workers,
+// other datacenters and backup archive. The rule is in state/outside-links.ts.
 import type { Invocation } from "../../cli/command.ts";
 import type { Installer } from "../../cli/io.ts";
 import { linksLeftOff } from "../../cli/links-left-off.ts";
@@ -42,7 +44,10 @@ export async function planRebuild(call: Invocation, host: Installer): Promise<Re
   };
 }
 
-/** The archive can be reached from networks that the servers are closed to. */
+/**
+ * A growing archive is another sign that the original runs. It can be reached from networks that the servers are closed
+ * to.
+ */
 async function archiveSign({ isStillWritten }: Rebuild): Promise<string | null> {
   return (await isStillWritten?.().catch(() => false)) ? "its backup archive is still being written" : null;
 }
