@@ -22,7 +22,7 @@ import { KIND_APIS, readState, type Tick } from "./state.ts";
 import { idOf, type Stack, type Waivers } from "./types.ts";
 import { batchesOf, type ExpectedWrite, StepWriter } from "./writer.ts";
 
-/** A server that is not the leader may show a write late. */
+/** The pauses before written records are read back again. A server that is not the leader may show a write late. */
 const VERIFY_PAUSES_MS = [200, 1000, 4000];
 
 /** What applying needs. */
@@ -33,7 +33,7 @@ export interface Applier extends Planner {
 
 /**
  * Takes the lock, plans again, and writes.
- * @param first a plan without stops that was made before.
+ * @param first a plan that was made before. It has no "stops", which are reasons to refuse to apply it.
  * @param accept sees the plan that was made under the lock, and throws if that may not be applied.
  */
 export async function apply(

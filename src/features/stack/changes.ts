@@ -26,14 +26,14 @@ import {
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "compared" }>;
 
-/** The changes, without their stops. */
+/** The changes. The plan's "stops", the reasons to refuse to apply it, are not filled in yet. */
 export interface Compared {
   readonly plan: StackPlan;
   /** In their order. */
   readonly steps: readonly RecordWrite[];
   /** For each change, the hashes that its record passes through. The last is the goal. */
   readonly courses: ReadonlyMap<string, readonly string[]>;
-  /** The stack's ledger afterwards. */
+  /** The stack's ledger afterwards: the list of its records, with their hashes. */
   readonly entries: Entries;
   /** The wanted records that another stack owns, or may own. They are in no change, so nothing of them is shown. */
   readonly borrowed: readonly { readonly record: WantedRecord; readonly isSame: boolean }[];
@@ -173,7 +173,8 @@ const isSameKey = (a: RecordBody | null, b: RecordBody | null): boolean =>
 /** @param unwritten the record's entry, if the plan does not write it. */
 function entryOf(record: WantedRecord, hash: string, unwritten: LedgerEntry | undefined): LedgerEntry {
   const { kind, body, isSeed } = record;
-  // A seed keeps the hash that it was created with. If it leaves the folder, what others wrote then counts as theirs.
+  // A seed is a key that is created once, and then left alone. It keeps the hash that it was created with. If it leaves
+  // the folder, what others wrote then counts as theirs.
   const sown = isSeed ? unwritten : undefined;
   const secrets = record.secrets?.length ? record.secrets : sown?.Secrets;
   return {

@@ -58,7 +58,7 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
   const leftOut = all.filter((each) => each.objection !== undefined && !isExpiring(each));
   const warnings = leftOut.slice(0, NAMED_MAX).map((each) => `Left out ${idOf(each)}: ${each.objection}.`);
   if (leftOut.length > NAMED_MAX) warnings.push(`Left out ${leftOut.length - NAMED_MAX} more like these.`);
-  // Their names may be secrets.
+  // Expiring keys are only counted, because their names may be secrets.
   const expiring = all.filter(isExpiring).length;
   if (expiring > 0) warnings.push(`Left out ${count(expiring, "expiring key")}.`);
   for (const other of new Set(owned.map((owner) => owner.stack)))

@@ -1,4 +1,5 @@
-// Config entries. They keep the user's spelling, because the route takes every spelling.
+// Reads and checks the config entries in a stack's folder. Their fields keep the user's spelling, because the route
+// that stores them takes every spelling.
 import { CONFIG_ENTRY_KINDS, isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import { foldSnake, isAbsent } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";

@@ -1,4 +1,5 @@
-// Brings a record's fields into the API's spelling, by the decoder of the route that takes it.
+// Brings the fields of a record in a stack's folder into the API's spelling, by the decoder of the route that takes it.
+// A `Spot` is a value together with its position in a file, so that a problem can name its line.
 import {
   bool,
   type Decoder,

@@ -1,4 +1,5 @@
-// The value in a file, whichever way git or an editor has saved it.
+// Converts between a key's value and its file in a stack's folder. A text gives the same value whichever line ends or
+// Unicode encoding git or an editor has saved it with.
 import { fileText } from "../../../config/file-text.ts";
 import { concat, isUtf8, text, utf8 } from "../../../util/bytes.ts";
 

@@ -1,4 +1,5 @@
-// Keys and policies. A file holds the value or the rules, and a labelled block holds what a file cannot say.
+// Reads the keys and ACL policies in a stack's folder. A file holds a key's value or a policy's rules. A labelled
+// block, such as `key "name" { flags = 1 }`, holds what a file cannot say.
 import { parsePolicy } from "../../../acl/policy.ts";
 import { kvKeyProblem } from "../../../http/routes/kv.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";

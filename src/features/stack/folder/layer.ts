@@ -23,7 +23,7 @@ export interface Draft extends Named {
   readonly isSeed?: boolean;
 }
 
-/** A server ignores the case of all other names. */
+/** The kinds whose names are case-sensitive. A server ignores the case of all other names. */
 const EXACT: ReadonlySet<RecordKindName> = new Set(["key", "binding-rule"]);
 
 /** The same for two records that a server would take for one. */
