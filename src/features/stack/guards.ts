@@ -114,7 +114,10 @@ export function linksOf({ kind, body }: Pick<WantedRecord, "kind" | "body">): st
   return kind === "role" ? listIn(body, "Policies").map(({ Name }) => `policy ${Name}`) : [];
 }
 
-/** A server lets a policy, a role or an auth method go, and what names it silently stops working. */
+/**
+ * Finds the records that name a policy, a role or an auth method which the plan deletes or renames. A server allows
+ * that, and what names it silently stops working.
+ */
 export function danglingLinks(
   records: readonly WantedRecord[],
   goals: readonly RecordWrite[],
@@ -133,7 +136,10 @@ export function danglingLinks(
   );
 }
 
-/** Keys are not rehearsed, and their limit is the agent's own. */
+/**
+ * Finds the values that are too large for the agent. Other records are tried on an agent in memory, but keys are not,
+ * and their limit is the real agent's own.
+ */
 export async function oversizedKeys(
   api: Transport,
   records: readonly WantedRecord[],

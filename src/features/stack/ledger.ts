@@ -30,6 +30,7 @@ export interface LedgerEntry {
   readonly Released?: true | undefined;
   /** The parts of a node that are the stack's. */
   readonly Parts?: readonly string[];
+  /** It is a key that is created once, and then left alone. */
   readonly Seed?: true;
   readonly ID?: string;
   /** The service of a URL, by which the catalog finds it. */
@@ -41,7 +42,10 @@ export interface LedgerEntry {
 /** True if the record's body may not be shown. */
 export const isSecretEntry = (entry: LedgerEntry | undefined): boolean => Boolean(entry?.Secrets ?? entry?.Outside);
 
-/** The marks of the folder that a stack was applied from. Version 0.3.0 wrote none. */
+/**
+ * What identifies the folder that a stack was applied from: the ID in its .proconsul-stack, and its git remote and
+ * path. Version 0.3.0 wrote neither.
+ */
 export interface Known {
   readonly ID?: string;
   readonly Location?: string;

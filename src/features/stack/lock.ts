@@ -6,7 +6,10 @@ import { type RecordBody, RESERVED_PREFIX } from "./types.ts";
 
 /** The key. */
 export const LOCK_KEY: string = `${RESERVED_PREFIX}lock`;
-/** After a kill, the next run waits this long, or with Consul up to twice as long. */
+/**
+ * The TTL of the lock's session. After `apply` is killed, the next run waits this long, or with Consul up to twice as
+ * long.
+ */
 const TTL = "15s";
 const RENEW_MS = 3000;
 const RETRY_MS = 250;

@@ -1,4 +1,5 @@
-// Roles, auth methods, binding rules and prepared queries, each as its route takes it.
+// Reads the roles, auth methods, binding rules and prepared queries in a stack's folder. Each is written like the body
+// that its HTTP route takes.
 import { roleBody } from "../../../http/routes/acl-body.ts";
 import { queryBody } from "../../../http/routes/prepared-query.ts";
 import { foldSnake, partsOf } from "../../../util/decode-json.ts";

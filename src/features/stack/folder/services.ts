@@ -1,4 +1,4 @@
-// Services outside any agent: a URL, or a registration in the catalog.
+// Reads the services in a stack's folder. They belong to no agent: each is a URL, or a registration in the catalog.
 import { URL_PARTS } from "../../../client/discovery/instance.ts";
 import { defaultUrlId } from "../../../client/discovery/url-service.ts";
 import { registerBody } from "../../../http/routes/catalog-body.ts";

@@ -1,4 +1,5 @@
-// Who last changed a record by hand, and when. Without a history, or the right to read it, nothing is said.
+// Adds to a plan who last changed a record by hand, and when. Without a history, or the right to read it, nothing is
+// said.
 import { segments, type Transport } from "../../../client/transport.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { fold } from "../../../state/row-key.ts";

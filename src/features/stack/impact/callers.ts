@@ -1,4 +1,4 @@
-// Which callers lose the intention that allows or denies them.
+// Notes in a plan which calling services lose the intention that allows or denies them.
 import { quote } from "../../../util/quote.ts";
 import { listIn } from "../bodies.ts";
 import type { RecordBody, StackPlan } from "../types.ts";

@@ -120,7 +120,10 @@ function reach(start: Iterable<string>, edges: ReadonlyMap<string, readonly stri
 }
 
 const placeOf = ({ Service, Subset }: RouteProblem): string => JSON.stringify([Service, Subset]);
-/** Its words may be the same as before, although the plan has broken it. */
+/**
+ * True if ACLs hide the instances that a route leads to. Such a problem always counts as new: its words may be the same
+ * as before, although the plan has broken the route.
+ */
 const isHidden = ({ State, Hidden }: RouteProblem): boolean => State === "unchecked" && Hidden === true;
 
 /** Whether it was at least as bad before. */

@@ -1,5 +1,5 @@
-// Policies, roles, auth methods and binding rules. They name each other by name, because IDs differ between
-// datacenters.
+// How `plan`, `apply` and `dump` read and write policies, roles, auth methods and binding rules. In a folder they refer
+// to each other by name, because IDs differ between datacenters.
 import { RESERVED_ID_PREFIX } from "../../../acl/builtin.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
@@ -45,7 +45,7 @@ function aclKind(kind: RecordKindName, { list, key, isSummarized }: Shape): Kind
       return whole.map((stored) => presentOf(kind, stored));
     },
     needs: (_name, _body, access) => [{ resource: "acl", name: "", access }],
-    // These routes cannot compare and set, so it looks once more, just before.
+    // These routes have no check-and-set, so this reads the record's index once more, just before the write.
     async write(api, { name, body }, present) {
       const path = present === undefined ? `acl/${kind}` : pathOf(present.stored);
       if (present !== undefined) {

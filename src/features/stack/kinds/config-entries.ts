@@ -1,4 +1,5 @@
-// Config entries.
+// How `plan`, `apply` and `dump` read and write config entries. Such a record is named `KIND/NAME`, as in
+// `service-defaults/web`.
 import type { Need } from "../../../acl/rights.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
 import { CONFIG_ENTRY_KINDS } from "../../../types/config-entry-kinds.ts";
@@ -20,7 +21,7 @@ export const CHECKED_KINDS: readonly string[] = [
   "ingress-gateway",
 ];
 const SOURCE_BOOKKEEPING = ["Precedence", "Type", "LegacyID", "LegacyMeta", "LegacyCreateTime", "LegacyUpdateTime"];
-/** A server writes them by itself. */
+/** A server writes the entries of this kind by itself, so they are never read for a stack. */
 const DERIVED_KIND = "bound-api-gateway";
 
 /** The entry's kind, and its own name. */
@@ -64,7 +65,7 @@ export async function readEntry(api: Transport, name: string): Promise<Present |
   return value === null ? undefined : presentOf(value);
 }
 
-/** The kind. */
+/** Always reads the kinds that are checked against each other, as well as the named ones. Writes with check-and-set. */
 export const configEntries: KindApi = {
   async read(api, names) {
     const named = names === null ? CONFIG_ENTRY_KINDS : Array.from(names, (name) => partsOf(name)[0]);

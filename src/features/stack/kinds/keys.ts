@@ -1,4 +1,5 @@
-// Keys.
+// How `plan`, `apply` and `dump` read and write KV keys. A key that has a TTL or belongs to a lock or a session is not
+// a setting, so it is read with an "objection" that says why.
 import type { WireKeyValue } from "../../../client/kv/requests.ts";
 import { lockFlags } from "../../../client/locks/lock.ts";
 import { semaphoreFlags } from "../../../client/locks/semaphore.ts";
@@ -21,7 +22,10 @@ function prefixOf(key: string): string {
   return end < 0 ? top : top.slice(0, end);
 }
 
-/** Keys of others may be hidden here. rights.ts asks about each of ours that is missing. */
+/**
+ * ACLs may hide keys below the prefix, which is harmless unless the stack names them. So rights.ts checks the token's
+ * rights for each of the stack's keys that seems to be missing.
+ */
 async function readBelow(api: Transport, prefix: string): Promise<WireKeyValue[]> {
   try {
     return (await api.read<WireKeyValue[]>(`kv/${segments(prefix)}`, {}, { recurse: true }, [])).value;
@@ -49,7 +53,7 @@ const presentOf = (entry: WireKeyValue): Present => ({
 export const isExpiring = (present: Present | undefined): boolean =>
   present?.kind === "key" && present.body["ExpiresAt"] !== undefined;
 
-/** The kind. */
+/** Reads keys by their top folders, and writes them in transactions with check-and-set. */
 export const keys: KindApi = {
   async read(api, names) {
     if (names === null) {

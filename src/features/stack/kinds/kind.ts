@@ -1,4 +1,5 @@
-// What every kind of record can do, through the public API alone.
+// The interface through which `plan`, `apply` and `dump` read and write each kind of record, such as keys or policies.
+// It uses only the public HTTP API.
 import type { Need } from "../../../acl/rights.ts";
 import { CliError } from "../../../cli/cli-error.ts";
 import { ClientError, type Query, type Transport } from "../../../client/transport.ts";
@@ -19,7 +20,10 @@ export interface Present extends Named {
   readonly stored: RecordBody & { readonly ModifyIndex?: Uint64 };
   /** Why it is not a setting, such as a key that a session holds. */
   readonly objection?: string;
-  /** The name that it has now. It stands here once more, under the name that its stack gives it. */
+  /**
+   * Set if the record is being renamed: its name on the server. It is listed a second time, under the name that its
+   * stack gives it.
+   */
   readonly aliasOf?: string;
   /** Of a node: the parts that are not the stack's. They are not in `body`. */
   readonly others?: RecordBody;

@@ -1,4 +1,5 @@
-// Prepared queries. One without a name is known only by its ID, so it cannot be in a folder.
+// How `plan`, `apply` and `dump` read and write prepared queries. One without a name is known only by its ID, so it
+// cannot be in a folder, unless it is a template.
 import { pruned, unindexed, without } from "../bodies.ts";
 import type { RecordBody } from "../types.ts";
 import type { KindApi, Present } from "./kind.ts";
@@ -9,7 +10,7 @@ function presentOf(stored: RecordBody): Present {
   return { kind: "query", name: String(stored["Name"]), body, stored, ...(objection && { objection }) };
 }
 
-/** The kind. */
+/** Reads all queries at once. Its writes have no check-and-set. */
 export const queries: KindApi = {
   async read(api) {
     const all = ((await api.read<RecordBody[] | null>("query")).value ?? []).map(presentOf);

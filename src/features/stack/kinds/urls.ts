@@ -1,4 +1,5 @@
-// Services that are URLs. The agent that is asked decides whether it checks them, or the servers do.
+// How `plan`, `apply` and `dump` read and write services that are only a URL with an HTTP check. The agent that is
+// asked decides whether it runs the checks, or the servers do.
 import { agentArea } from "../../../client/api/agent.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
 import { registerUrl, sendUrl } from "../../../client/discovery/url-service.ts";
@@ -36,7 +37,7 @@ export async function nodesOfUrls(api: Transport, services: readonly string[]): 
   return new Map(rows.map(({ ServiceID, Node }) => [String(ServiceID), String(Node)]));
 }
 
-/** The kind. */
+/** Looks for URLs among the agent's own services, and on the node that holds those which the servers check. */
 export const urls: KindApi = {
   async read(api, names) {
     if (names?.size === 0) return [];

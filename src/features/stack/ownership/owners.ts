@@ -1,4 +1,5 @@
-// Finds the other stacks whose ledgers list a record, in this datacenter or in another.
+// Each stack has a ledger, which lists the records that it owns. This finds the other stacks whose ledgers list a
+// record, in this datacenter or in another.
 import { identityOf } from "../folder/layer.ts";
 import { type LedgerEntry, isSecretEntry, type Ledger, namedBy } from "../ledger.ts";
 import { idOf, type Named } from "../types.ts";
