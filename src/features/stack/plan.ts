@@ -1,5 +1,6 @@
-// Makes a plan: what differs between a folder and a datacenter, the writes that remove the differences, and the reasons
-// not to apply them.
+// Makes a plan: what differs between a folder and a datacenter, the writes that remove the differences, and the
+// "stops", which are reasons not to apply them. The writes are first tried on a "rehearsal", an agent in memory with a
+// copy of the records. The "ledger" is the list, kept in keys, of the records that a stack owns.
 import { count } from "../../causes/words.ts";
 import type { Transport } from "../../client/transport.ts";
 import { stringifyJson } from "../../util/json.ts";

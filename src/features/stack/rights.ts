@@ -1,4 +1,5 @@
-// Asks what the token may do. A list hides what it may not see, and for the anonymous token does not even say so.
+// Asks the agent what the token may do. A read alone cannot tell: a list leaves out what the token may not see, and for
+// the anonymous token does not even say so.
 import type { Need } from "../../acl/rights.ts";
 import { ClientError, type Transport } from "../../client/transport.ts";
 import { errorMeans } from "../../types/error-phrases.ts";

@@ -12,7 +12,10 @@ import { idOf, KINDS, type Stack, type Waivers, type WantedRecord } from "./type
 
 const FORMAT = "proconsul plan 1";
 
-/** What somebody has agreed to. */
+/**
+ * The plan that somebody has agreed to. A record's "course" is the hashes that it passes through, from its present
+ * state to its goal.
+ */
 export interface Review extends DatacenterIdentity {
   readonly courses: readonly (readonly [id: string, hashes: readonly string[]])[];
 }

@@ -1,4 +1,5 @@
-// Values from the environment. They are in a record's body only while a command runs.
+// A folder may take a value from an environment variable, with `from_env`. Such a value is a secret: it is in a
+// record's body only while a command runs. This puts secrets into bodies, finds them there, and hides them in texts.
 import { decodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { foldSnake } from "../../util/decode-json.ts";
@@ -50,7 +51,7 @@ export function maskerOf(values: readonly string[]): (text: string) => string {
 export const isSecretRecord = (record: StackRecord | undefined): boolean =>
   Boolean(record?.secrets?.length || record?.isOutside);
 
-/** Their items are not read back in the order of the file. */
+/** The lists whose items are not read back in the order of the file. An index cannot locate a secret in them. */
 const SORTED_LISTS = new Set([
   "Sources",
   "Checks",

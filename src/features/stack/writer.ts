@@ -1,4 +1,4 @@
-// Carries out steps, in a datacenter and in a rehearsal alike.
+// Carries out a plan's writes ("steps"), both in the real datacenter and in a rehearsal on an agent in memory.
 import { CliError } from "../../cli/cli-error.ts";
 import { ClientError, segments, type Transport } from "../../client/transport.ts";
 import type { KeyFields } from "../../types/key-fields.ts";

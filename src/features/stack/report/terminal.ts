@@ -3,7 +3,7 @@ import type { StackPlan } from "../types.ts";
 import { byWeight, countsOf, DETAILED_MAX, isWeighty, type ReportLine, linesOf, SEE_ALL, summaryOf } from "./lines.ts";
 import { visible } from "./safe-text.ts";
 
-/** Beyond this many changes, only the weighty ones are listed. */
+/** The most ordinary changes that are listed. Deletions, changes by hand and changes with notes are always listed. */
 const LISTED_MAX = 1000;
 /** SGR parameters of ECMA-48. */
 const COLOURS: Readonly<Record<string, string>> = { "+": "32", "-": "31", "~": "33", "=": "36", "!": "1;35", " ": "2" };
