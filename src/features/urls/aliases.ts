@@ -11,7 +11,10 @@ import { isDenied } from "./held-urls.ts";
 const WAIT_MS = 60_000;
 const RETRY_MS = 1000;
 
-/** While the servers are away, the alias keeps its status, as the URL does in the catalog. */
+/**
+ * Follows the checks of the URL with this ID. While the servers do not answer, the alias keeps its status, as the URL
+ * does in the catalog.
+ */
 export const followUrl =
   (agent: Agent): FollowElsewhere =>
   (id, token, signal, show) =>

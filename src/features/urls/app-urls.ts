@@ -1,6 +1,7 @@
-// Registers a URL for a token that may write the service, but not the node of URLs. That is safe at a server: it would
-// otherwise call the URL itself, so the leader may do it instead. Each service gets only a share of the limits on the
-// datacenter's checks.
+// URLs that the leader checks are instances on one catalog node, the "node of URLs", and registering one normally needs
+// write access to that node. This registers a URL for a token that may write only the service. That is safe if the
+// request came to a server: it would otherwise call the URL itself, so the leader may do it instead. Each service gets
+// only a share of the limits on the datacenter's checks.
 import type { AgentAction } from "../../agent/actions/action.ts";
 import { serviceNeeds } from "../../endpoint/catalog-permissions.ts";
 import { newRequest } from "../../rpc/request.ts";

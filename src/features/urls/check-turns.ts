@@ -16,7 +16,10 @@ const REST_MS_MAX = 250;
 
 /** A run that waits for its turn. */
 export interface WaitingRun {
-  /** No group gets over half of the places, so the checks outside it still run on time. */
+  /**
+   * The groups that the run counts towards, such as its service, or all slow checks. No group gets over half of the
+   * places, so the checks outside it still run on time.
+   */
   readonly groups: readonly string[];
   /** It has its place until the promise settles. It must not reject. */
   start(): Promise<void>;

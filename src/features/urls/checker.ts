@@ -19,8 +19,9 @@ import { UrlTurns } from "./check-turns.ts";
 /** A new leader spreads its first runs over this time at most. It cannot know how long ago the last ones were. */
 const FIRST_RUNS_MS = 5000;
 const RETRY_MS = 1000;
-/** A run that holds its place for this long is slow. */
+/** A run that takes this long is slow. Slow checks get at most half of the runs that may be under way at once. */
 const SLOW_MS = 1000;
+/** The least time between two warnings that checks run late. */
 const WARNINGS_MS = 60_000;
 const NOT_CALLED: CheckOutcome = {
   status: "critical",
@@ -204,7 +205,10 @@ export class UrlChecker {
     return resultCommand(stored, verdict);
   }
 
-  /** Records that the checks of a restore or a rebuild are this cluster's. Only released checks can be claimed. */
+  /**
+   * Records that the checks of a restore or a rebuild are this cluster's. Only a released check, whose `Cluster` is "",
+   * can be claimed. So those that name another cluster are released first.
+   */
   async #claim(): Promise<void> {
     const { server, timers } = this.#agent;
     // Nothing may be proposed while an entry is applied.

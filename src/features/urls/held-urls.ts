@@ -33,7 +33,7 @@ export const hasNoUrls = (error: unknown): boolean => error instanceof Operation
 export const isDenied = (error: unknown): boolean =>
   error instanceof OperationalError && error.code === "permission-denied";
 
-/** The `via` of the URLs that come through this agent. */
+/** What a URL records as the agent through which it was registered: a client agent's node name, or "" for a server. */
 export const viaOf = ({ config }: Agent): string => (config.server ? "" : config.nodeName);
 
 const ask = async (agent: Agent, c: Context, id: string, read?: QueryOptions): Promise<Answer<readonly HeldUrl[]>> =>
