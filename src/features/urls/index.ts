@@ -20,7 +20,10 @@ import { rightToUrls, takeOverUrls } from "./on-worker.ts";
 import { registerOnWorker, registerUrl, returning } from "./register.ts";
 import { registered, replaceUrls } from "./replacements.ts";
 
-/** Syncs can follow each other closely, and a server that sleeps pays for each question. */
+/**
+ * The least time between two comparisons of the agent's URLs with the datacenter's, which follow anti-entropy syncs.
+ * Syncs can follow each other closely, and a server that sleeps pays for each question, so it is asked less often.
+ */
 const COMPARE_MS = 30_000;
 const COMPARE_ASLEEP_MS = 600_000;
 
@@ -50,7 +53,7 @@ export const urls: Feature = {
   },
 };
 
-/** Such an agent is its whole datacenter, so what it holds outlives everything already. */
+/** True on a Worker. Such an agent is its whole datacenter, so its own services last as long as the datacenter does. */
 const isOnlyServer = ({ platform }: Agent): boolean => traitsOf(platform).isOnlyServer;
 
 function onWorker(agent: Agent): FeaturePart {

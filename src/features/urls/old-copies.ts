@@ -20,7 +20,7 @@ export async function dropOldCopies(agent: Agent): Promise<void> {
     return isPlain && state.services.get(service.ID) === record && returning.get(agent)?.has(service.ID) !== true;
   };
   const copies = new Map([...state.services].filter(([, record]) => isUrl(record)));
-  // Any of these may have been deleted since, or may not see the service.
+  // It tries several tokens, because any of them may have been deleted since, or may not see the service.
   for (const token of new Set([tokens.agent, ...Array.from(copies.values(), (each) => each.token || tokens.default)])) {
     const ids = [...copies].flatMap(([id, each]) =>
       token === tokens.agent || token === (each.token || tokens.default) ? [id] : [],

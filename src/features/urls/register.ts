@@ -82,7 +82,7 @@ async function place(agent: Agent, c: Context, definition: ServiceDefinition, ma
   const held = outcome !== "unable" ? await lookUp(agent, c, definition.id, QUICK_MS).catch(() => null) : null;
   if (!url.takesOver) refuseNamesake(url.service, held?.service);
   await keepHere(agent, c, definition, held && !isAnothers(held.service, held.via, url) ? held : null);
-  // Few callers read the header, and these are not what they expect.
+  // Few callers read the warning header, so the outcomes that they would not expect are logged too.
   if (outcome === "full" || outcome === "share" || held !== null) agent.log.warn(why, { service: definition.id });
   return emptyReply(["X-Proconsul-Warning", headerValue(`${why}. This agent does, so the URL is lost with it`)]);
 }
@@ -120,7 +120,7 @@ async function offer(agent: Agent, c: Context, url: UrlRegistration): Promise<tr
   try {
     const hasNode = await mayWriteNode(c);
     if (!hasNode && !agent.config.server) return "rights";
-    // A leader of 0.8.0 would replace a namesake.
+    // A leader of 0.8.0 would replace a "namesake": another URL that has the same default ID.
     if (!url.takesOver && hasDefaultId(url.service))
       refuseNamesake(url.service, (await lookUp(agent, c, url.service.ID))?.service);
     await stopReplacing(agent, url.service.ID);
