@@ -40,7 +40,10 @@ export type Purpose =
   | { type: "digest"; address: string; digest: Digest }
   /** Checks that something answers at a failed member's address. */
   | { type: "reconnect"; address: string }
-  /** Tells the claimant of a failed member's name of the death. The reply carries its refutation. */
+  /**
+   * Tells another address that has claimed a failed member's name that this member counts as dead. The reply carries
+   * its refutation.
+   */
   | { type: "claimant" }
   /** A spoke's call to its hub. */
   | { type: "hub"; uplink: Uplink }

@@ -5,7 +5,10 @@ import type { GossipCore } from "./core.ts";
 import { isReachable, type Member } from "./member-table.ts";
 import type { GossipEvent, MemberRow, PoolState } from "./types.ts";
 
-/** A part's hash costs 5 bytes in every exchange, and each of its members about 80 when it differs. */
+/**
+ * The average size of a part. A part's hash costs 5 bytes in every exchange, and each of its members about 80 bytes
+ * when it differs.
+ */
 const MEMBERS_PER_PART = 8;
 /** The parts for members that are gone and for events. */
 const LAST_PARTS = 2;

@@ -2,7 +2,10 @@
 
 /** No correct member sends a larger time. The limit leaves room to keep counting. */
 export const LAMPORT_TIME_MAX: number = 2 ** 48;
-/** More events than any pool could produce while a member is away. */
+/**
+ * The most that one message may advance a running clock. It is more events than any pool could produce while a member
+ * is away.
+ */
 const LEAP_MAX = 2 ** 32;
 
 /** A clock that stays ahead of every time it has seen. */

@@ -31,7 +31,7 @@ export interface Member {
    * Another address that has claimed its name and identity while it seemed to run. It is called if the member fails.
    */
   claimedAt: string | null;
-  /** A `rumours` call to it is in flight. */
+  /** A `rumours` call to it, which carries only queued updates, is in flight. */
   isBeingTold: boolean;
 }
 
