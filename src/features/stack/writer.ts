@@ -48,7 +48,7 @@ export function batchesOf(writes: readonly ExpectedWrite[]): ExpectedWrite[][] {
   return batches;
 }
 
-/** Writes to one datacenter, whose records were `state`. Its methods throw Conflict or ClientError. */
+/** Writes to one datacenter, whose records were `state`. Its methods throw WriteConflict or ClientError. */
 export class StepWriter {
   readonly #api: Transport;
   readonly #state: State;

@@ -1,4 +1,4 @@
-// The entry point of the migration's code. See DESIGN.md.
+// The entry point of the migration's code. See ../DESIGN.md.
 import type { Agent } from "../../../agent/agent.ts";
 import type { Detour } from "../../../rpc/route/route.ts";
 import type { MigrationCode } from "../agent-migration.ts";
