@@ -34,7 +34,10 @@ const AWAY_MS = 15_000;
 /** On table storage, the recorded past reaches behind a restore only if the old store fits in this much memory. */
 const COPIED_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Earlier versions seldom compacted the log of a server that sleeps. Each start would read all of it. */
+/**
+ * On table storage, a start compacts the log if it holds more applied entries than this. Earlier versions seldom
+ * compacted the log of a server that sleeps, and each start would read all of it.
+ */
 const LEFT_ENTRIES_MAX = 256;
 
 /**

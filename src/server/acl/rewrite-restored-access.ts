@@ -55,7 +55,9 @@ export class AccessRewrite {
   report: AccessReport | null = null;
   readonly #host: RewriteHost;
   readonly #request: AccessRequest;
+  /** The snapshot's own access rows, held back until `finish` decides which of them stay. */
   readonly #theirs: AccessRows = accessRows();
+  /** Counts the tokens that went into the restore without being held back. Null if all are held back. */
   readonly #passed: PassedTokens | null;
   readonly #term: number;
   #header: Header | null = null;
@@ -74,7 +76,7 @@ export class AccessRewrite {
 
   /** Returns what takes the place of a valid record, or null if that is decided at the end. */
   take(record: SnapshotRecord): SnapshotRecord | null {
-    // The loader then reports the damage.
+    // A record after the end is passed on, so that the code that loads the snapshot reports the damage.
     if (this.#end !== null) return record;
     if (record.table === "header")
       return (this.#header = { ...record, version: Math.max(record.version, this.#host.state.formatVersion) });
@@ -138,6 +140,7 @@ export class AccessRewrite {
     if (!this.#host.leading || this.#host.raft.term !== this.#term) throw interrupted();
   }
 
+  /** True if this token of the snapshot need not be held back, because it clashes with no token that is to be kept. */
   #passes({ AccessorID, SecretID }: StoredToken): boolean {
     const passed = this.#passed;
     if (passed === null || AccessorID === ANONYMOUS_ACCESSOR_ID) return false;
@@ -149,7 +152,10 @@ export class AccessRewrite {
   }
 }
 
-/** The decoded frames of a snapshot. The first item of the first one is the log position, and not a record. */
+/**
+ * Yields each frame of a snapshot, its decoded items, and the position of the first record among them. That is 1 in the
+ * first frame, which begins with the log position.
+ */
 export async function* batchesOf(
   timers: Timers,
   snapshot: Chunks,

@@ -6,10 +6,14 @@ import { OperationalError } from "../../types/error.ts";
 import { InFlight } from "../../util/in-flight.ts";
 import type { ServerOptions } from "../server-options.ts";
 
-/** Checks are counted, and not time, so that a stall of this process is not taken for one of the log. */
+/**
+ * The time between two checks for progress. Checks are counted instead of time, so that a pause of this process is not
+ * taken for a stalled log.
+ */
 const CHECK_MS = 1000;
+/** The log counts as stalled after this many checks without progress. */
 const STALLED_CHECKS = 20;
-/** A transfer to a server that has been silent for longer does not move. */
+/** A snapshot or large entries on their way to a server excuse the wait, unless it has been silent for this long. */
 const SILENT_MS = 5000;
 
 const STALLED = `the leader has committed nothing for ${(STALLED_CHECKS * CHECK_MS) / 1000} s`;

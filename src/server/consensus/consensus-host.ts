@@ -35,7 +35,10 @@ export interface ConsensusHost {
   spaceChanged(error: OperationalError | null): void;
   /** The log was refused a write for lack of space. It is called for each refusal. */
   spaceWanted?(): void;
-  /** Released entries up to `index` cannot be read. A snapshot that covers them lets the log do without them. */
+  /**
+   * Entries up to `index`, which were dropped from memory, cannot be read back from the disk. A snapshot that covers
+   * them lets the log do without them.
+   */
   unreadable?(index: number, error: unknown): void;
   /** A peer has lost its data, which needs an operator. */
   peerLostData(id: string): void;

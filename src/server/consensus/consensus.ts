@@ -349,7 +349,7 @@ export class Consensus {
 
   #send(to: string, message: Message): void {
     const held = this.#heldReply;
-    // In a reply, entries would overtake earlier ones, and hold up heartbeats.
+    // Entries never travel in a call's reply, where they would overtake earlier ones and hold up heartbeats.
     if (this.#machine.isInOrder(to, message)) this.#host.send(to, message);
     else if (this.#answers?.to === to) this.#answers.say(message);
     else if (held?.to === to && held.isHeld) held.say(message);
@@ -396,7 +396,7 @@ export class Consensus {
     });
   }
 
-  /** Entries are applied in batches, and a follower may have shown those that still wait here. */
+  /** A confirmed read waits until its index is applied here, as a follower may have shown those entries already. */
   #releaseReads(): void {
     while (this.#earlyReads.length > 0 && this.#earlyReads[0]!.index <= this.#machine.deliveredIndex) {
       const { refs, index } = this.#earlyReads.shift()!;

@@ -17,9 +17,12 @@ const GRACE_SHARE = 0.9;
 /** How many heartbeats a leader sends within an election timeout, and how many while all are answered in time. */
 const HEARTBEATS_PER_TIMEOUT = 10;
 const RELAXED_HEARTBEATS_PER_TIMEOUT = 5;
-/** Half of the default `last_contact_threshold`, so that relaxing makes no server look unhealthy. */
+/**
+ * The longest time between heartbeats while all are answered in time. It is half of autopilot's default
+ * `last_contact_threshold`, so that the slower pace makes no server look unhealthy.
+ */
 const RELAXED_MS_MAX = 100;
-/** How long the notice of a commit waits for the next write, which would carry it. */
+/** How long the leader waits to tell followers of a commit, in case a next write carries the news anyway. */
 const COMMIT_NOTIFY_MS = 5;
 
 /** The timings for `performance.raft_multiplier` and `performance.election_timeout`. */

@@ -4,7 +4,10 @@
 import type { Timer } from "../../host/timers.ts";
 import type { ConsensusHost } from "./consensus-host.ts";
 
-/** The retry delay on a full disk. Entries wait longer, so the compaction is written on its own. */
+/**
+ * The retry delay on a full disk. Refused entries are retried later than this, so the compaction is written without
+ * them.
+ */
 const AGAIN_MS = 100;
 
 /** The owner of the log. */
