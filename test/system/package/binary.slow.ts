@@ -55,7 +55,7 @@ after(() => dir.remove());
 test("the executable runs the tour and serves the web page", needs("dig"), async (t) => {
   const agent = await start(t, { node: "vm" });
   await checkTour(agent, { cwd: alone, PATH, tool: "./proconsul" });
-  const script = /page-\w+\.js/.exec(await (await fetch(`${agent.base}/ui/`)).text())?.[0];
+  const script = /src="[^"]*(page-\w+\.js)"/.exec(await (await fetch(`${agent.base}/ui/`)).text())?.[1];
   assert.match(await (await fetch(`${agent.base}/ui/${script}`)).text(), /Includes Preact/);
 });
 

@@ -65,7 +65,7 @@ describe("a fresh clone", () => {
           await fetch(`${agent.base}/v1/kv/greeting`, { method: "PUT", body: "hello" });
           assert.equal(await (await fetch(`${agent.base}/v1/kv/greeting?raw`)).text(), "hello");
           const page = /Web UI: (\S+)/.exec(agent.log())[1];
-          const script = /page-\w+\.js/.exec(await (await fetch(page)).text())[0];
+          const script = /src="[^"]*(page-\w+\.js)"/.exec(await (await fetch(page)).text())[1];
           assert.match(await (await fetch(page + script)).text(), /Preact/);
           await agent.interrupt();
           assert.equal(agent.log().includes("Installing"), isFirst, agent.log());

@@ -54,7 +54,7 @@ export async function installAndRun({ home, type, asUser }: UserMachine, program
     const textOf = async (path: string, init?: RequestInit) => (await worker.fetch(path, init)).text();
     assert.equal(await textOf("/v1/kv/greeting", { method: "PUT", body: "hello" }), "true");
     assert.equal(await textOf("/v1/kv/greeting?raw"), "hello");
-    assert.match(await textOf(`/ui/${/page-\w+\.js/.exec(await textOf("/ui/"))![0]}`), /Preact/);
+    assert.match(await textOf(`/ui/${/src="[^"]*(page-\w+\.js)"/.exec(await textOf("/ui/"))![1]}`), /Preact/);
   } finally {
     await worker.stop();
   }
